@@ -62,7 +62,10 @@ fn lost_region_is_replaced_without_loss() {
         survive(&world, &load, fault, &mut program);
     }
 
-    let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(|lag| *lag <= RPO));
+    // Held messages were sent long ago, but have just reached the primary region. The lag counts from then.
+    let arrived = Instant::now();
+    let is_complete = |lag: &Duration| *lag <= RPO && *lag + Duration::from_secs(2) < arrived.elapsed();
+    let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(is_complete));
     world.synchronize(&mut program, &world.south);
     let before = program.clone();
     let destroyed = Instant::now();

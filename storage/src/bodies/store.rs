@@ -5,9 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use object_store::ObjectStore;
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 
 use super::config::BodyStoreConfig;
 use super::encryption::domain_keys::DomainKeys;
@@ -37,8 +35,8 @@ pub(super) struct Inner {
     /// Whether a check of the bucket has succeeded.
     pub(super) is_checked: AtomicBool,
     pub(super) pack_hint: PackTrigger,
-    /// Until when packing does not wait for standbys, since one was too slow.
-    pub(super) standbys_ignored_until: Mutex<Option<Instant>>,
+    /// Whether the last wait for the standbys timed out. Only the first timeout in a row is logged.
+    pub(super) is_standby_slow: AtomicBool,
     /// Serializes packing: two concurrent runs would do the same work twice.
     pub(super) packing: tokio::sync::Mutex<()>,
     pub(super) collecting: tokio::sync::Mutex<GcState>,
@@ -81,7 +79,7 @@ impl BodyStore {
             upload_memory: Arc::new(Semaphore::new(config.upload_octets)),
             is_checked: AtomicBool::new(false),
             pack_hint: PackTrigger::new(config.segment_octets as u64),
-            standbys_ignored_until: Mutex::default(),
+            is_standby_slow: AtomicBool::new(false),
             packing: tokio::sync::Mutex::default(),
             collecting: tokio::sync::Mutex::default(),
             db,

@@ -126,15 +126,18 @@ impl BodyCopy {
         self.copier.abort_uploads().await
     }
 
-    /// Lets packing in the primary region wait until this standby has copied each segment, unless copying fails.
+    /// Lets packing in the primary region wait until this standby has copied each segment. Also after a failed copy: the
+    /// next one may succeed.
     async fn announce(&self) {
         loop {
-            if self.problem.lock().is_none()
-                && let Err(error) = announce_standby(&self.metadata, self.node()).await
-            {
-                tracing::debug!(%error, "cannot announce this standby, trying again later");
-            }
-            tokio::time::sleep(STANDBY_ANNOUNCE_INTERVAL).await;
+            let pause = match announce_standby(&self.metadata, self.node()).await {
+                Ok(()) => STANDBY_ANNOUNCE_INTERVAL,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot announce this standby, trying again later");
+                    STANDBY_RETRY_INTERVAL
+                }
+            };
+            tokio::time::sleep(pause).await;
         }
     }
 

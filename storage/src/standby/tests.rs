@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::bodies::{BodyStore, BodyStoreConfig, Bucket};
+use crate::bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
 use crate::kv::{Database, Engine, MemoryEngine, read_replica};
 use crate::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
 use crate::raft::membership::survivor_data::SurvivorData;
@@ -165,6 +165,30 @@ async fn copy_follows_commits_and_deletions() {
     })
     .await;
     running.abort();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn packing_waits_again_when_standby_returns() {
+    let region = Region::new().await;
+    // The link is cut right after an announcement.
+    announce_standby(&region.db, NODE.0).await.expect("announced");
+    region.append(1000, 1).await;
+    region.bodies.pack_once().await.expect("packs without the standby");
+    assert_eq!(region.objects("north"), BTreeSet::new());
+
+    announce_standby(&region.db, NODE.0).await.expect("announced");
+    region.append(1000, 2).await;
+    let copy = region.copy().await;
+    tokio::select! {
+        packed = region.bodies.pack_once() => {
+            packed.expect("packs");
+        }
+        () = async {
+            wait_for("second segment", async || region.objects("south").len() == 2).await;
+            copy.run().await;
+        } => {}
+    }
+    assert_ne!(region.objects("north"), BTreeSet::new(), "the new segment was copied first");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 //!
 //! A standby announces itself at intervals (`b y`) and confirms each segment (`b a`) while that is being uploaded.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,8 +20,6 @@ use crate::types::Timestamp;
 
 /// Longest wait for one segment.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
-/// After a standby has not confirmed a segment in time, packing does not wait for so long.
-const PAUSE: Duration = Duration::from_secs(5 * 60);
 /// Interval at which the confirmations are read.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 /// Age of its last announcement at which a standby counts as gone.
@@ -30,21 +29,19 @@ const MOST_WAITING_SEGMENTS: u64 = 8;
 
 impl BodyStore {
     /// Waits until all standbys have copied a segment. After a timeout, and while many bodies are staged, goes on without
-    /// them.
+    /// them. The next segment waits again: a link that was cut may be back by then.
     pub(in crate::bodies) async fn wait_for_standbys(&self, segment: SegmentId) {
         let begun = Instant::now();
-        if self.inner.standbys_ignored_until.lock().is_some_and(|until| until > begun) {
-            return;
-        }
         loop {
             match self.awaits_standby(segment).await {
                 Ok(true) if begun.elapsed() < LONGEST_WAIT => tokio::time::sleep(LOOK_INTERVAL).await,
                 Ok(true) => {
-                    tracing::warn!("a standby is slow to copy message bodies, packing continues without it");
-                    *self.inner.standbys_ignored_until.lock() = Some(Instant::now() + PAUSE);
+                    if !self.inner.is_standby_slow.swap(true, Ordering::Relaxed) {
+                        tracing::warn!("a standby is slow to copy message bodies, packing continues without it");
+                    }
                     return;
                 }
-                Ok(false) => return,
+                Ok(false) => return self.inner.is_standby_slow.store(false, Ordering::Relaxed),
                 Err(error) => {
                     tracing::debug!(%error, "cannot read which standbys have copied a segment");
                     return;
