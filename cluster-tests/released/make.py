@@ -94,6 +94,7 @@ def fill(command):
     command("account", "share", BOB, "--with", ANN, "--read-only")
     relay = ("domain", "add", "relay.example", "--relay-to", "mail.relay.example", "--any-recipient")
     wait_for("the newest data format", lambda: command(*relay, check=False).returncode == 0)
+    command("account", "hold", BOB, "--reason", "sample")
     command("group", "add", "team@example.org", "--owner", ANN)
     command("group", "add-member", "team@example.org", ANN, "someone@example.com")
     for start in (100, 230):

@@ -95,6 +95,11 @@ fn administrator_clicks_through_console() {
     browser.click("Cluster");
     browser.await_text("This is a single server");
 
+    mail::deliver(&server, "bob", MARKUP);
+    let mut wire = mail::log_in(&server, "bob");
+    for line in ["SELECT INBOX", "STORE 1:* +FLAGS (\\Deleted)", "EXPUNGE"] {
+        mail::command(&mut wire, line);
+    }
     browser.click("Log out");
     browser.await_text("Address");
     log_in("bob");
@@ -105,6 +110,13 @@ fn administrator_clicks_through_console() {
     browser.click("Save");
     browser.await_text("Saved.");
     photograph(&browser, "mine");
+    browser.click("Show");
+    browser.await_text("Deleted from INBOX");
+    browser.await_text(MARKUP);
+    photograph(&browser, "deleted");
+    browser.click("Restore");
+    browser.await_text("Restored to INBOX: 1");
+    assert_eq!(mail::count(&server, "bob"), 1);
     let script = server.cli(&["sieve", "get", &address("bob"), "Sterna console"]).succeeded().stdout;
     assert!(script.contains(r#"vacation "I am \"away\".""#), "{script}");
     // A single server has no cluster, which the browser reports too.

@@ -11,6 +11,7 @@ mod clocks;
 mod cluster;
 mod console;
 mod dane;
+mod deleted_mail;
 mod demo;
 mod directory_state;
 pub(crate) mod disk;

@@ -253,6 +253,13 @@ pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 /// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
 pub const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
 
+// --- Deleted mail ---
+
+/// Deleted messages in one page of their list, unless the request names a number.
+pub const DELETED_PAGE_MESSAGES: usize = 100;
+/// Messages that one request restores, so that it ends within its timeout. The client asks again for the rest.
+pub const UNDELETED_MESSAGES: usize = 5_000;
+
 // --- JMAP ---
 
 /// Maximum request of a JMAP client, in octets (`maxSizeRequest`). Bodies of drafts are part of it, attachments not.

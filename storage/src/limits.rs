@@ -105,6 +105,8 @@ pub const SINGLE_COMMIT_OCTETS: usize = 4_000_000;
 pub const IMPORT_LOOKUPS: usize = 1_000;
 /// Maximum messages that COPY copies in one transaction.
 pub const SINGLE_COMMIT_MESSAGES: usize = 2_000;
+/// Maximum length of the reason of a legal hold, in octets.
+pub const HOLD_REASON_OCTETS: usize = 500;
 /// Maximum messages in one step of a larger COPY, or of a MOVE. Their summaries are in memory.
 pub const TRANSFER_STEP_MESSAGES: usize = 500;
 /// UIDs (of 2^32) reserved for messages that arrive during a bulk insert, which takes seconds. If more

@@ -56,8 +56,8 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
         Command::Group(command) => session.group(command).await,
         Command::Import(command) => session.import_mail(command).await,
         Command::Apply(arguments) => session.apply(arguments).await,
-        Command::Export { account: Some(account), path: Some(path), .. } => {
-            mail_export::run(&session.client, &session.output, &account, &path).await
+        Command::Export { account: Some(account), path: Some(path), deleted, .. } => {
+            mail_export::run(&session.client, &session.output, &account, &path, deleted).await
         }
         Command::Export { .. } => session.export_directory().await,
         Command::Sieve(command) => session.sieve(command).await,

@@ -22,6 +22,7 @@ pub(super) const FILES: &[File] = files![
     "app_passwords.js",
     "base.css",
     "components.css",
+    "deleted.js",
     "dom.js",
     "filter_script.js",
     "format.js",

@@ -22,7 +22,8 @@ use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
 /// Objects with values to compare, by their routes. The first one that a route begins with counts.
-const VIEWS: [&str; 11] = [
+const VIEWS: [&str; 12] = [
+    "/accounts/{address}/hold",
     "/accounts/{address}/role",
     "/accounts/{address}/shares",
     "/accounts/{address}/app-passwords",
@@ -44,8 +45,12 @@ const UNRECORDED: [&str; 4] = [
     "/accounts/{address}/import/lookup",
 ];
 
-/// Route by which the admin token reads mail.
-const READS_MAIL: &str = "/accounts/{address}/mailboxes/{mailbox}/messages";
+/// Routes by which the admin token reads mail.
+const READS_MAIL: [&str; 3] = [
+    "/accounts/{address}/mailboxes/{mailbox}/messages",
+    "/accounts/{address}/deleted/{mailbox}",
+    "/accounts/{address}/deleted/{mailbox}/messages",
+];
 
 /// Fields of requests that are never stored.
 const SECRETS: [&str; 6] = ["code", "password", "password_hash", "temporary_password", "current", "new"];
@@ -115,7 +120,7 @@ pub(super) async fn record(
 ) -> Response {
     let Some(audit) = route.admin.audit.clone() else { return next.run(request).await };
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
-    let reads_mail = is_read && route.path == READS_MAIL && caller.signed_in().is_none();
+    let reads_mail = is_read && READS_MAIL.contains(&route.path) && caller.signed_in().is_none();
     if !reads_mail && (is_read || UNRECORDED.contains(&route.path)) {
         return next.run(request).await;
     }

@@ -9,10 +9,10 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::access::Access;
 use super::api::{
-    account, account_list, alias, app_password, audit, backups, bodies, checks, cluster, dns_records, domain,
-    domain_alias, group, import, mail_export, mail_import, mailbox, password, queue, queue_filter, region,
-    region_merge, relay_recipients, report, role, scripts, search, second_factor, session, settings, share,
-    trace,
+    account, account_list, alias, app_password, audit, backups, bodies, checks, cluster, deleted,
+    dns_records, domain, domain_alias, group, hold, import, mail_export, mail_import, mailbox, password,
+    queue, queue_filter, region, region_merge, relay_recipients, report, role, scripts, search,
+    second_factor, session, settings, share, trace,
 };
 use super::auth;
 use super::openapi::describe::{Described, Description};
@@ -85,6 +85,7 @@ pub(super) fn table() -> Vec<Route> {
     table.extend(app_passwords());
     table.extend(second_factors());
     table.extend(mail());
+    table.extend(deleted_mail());
     table.extend(region());
     table.extend(cluster());
     table
@@ -308,6 +309,31 @@ fn mail() -> [Route; 7] {
         get("/accounts/{address}/import", Own, "Shows the limits of an import", mail_import::target),
         delete("/accounts/{address}/import", Own, "Forgets what was imported", mail_import::forget),
         post("/accounts/{address}/import/lookup", Own, "Finds imported messages", mail_import::lookup),
+    ]
+}
+
+/// Routes for deleted mail, and for the legal hold that keeps it.
+fn deleted_mail() -> [Route; 7] {
+    use Access::{Own, Server};
+    let held = "/accounts/{address}/hold";
+    [
+        get("/accounts/{address}/deleted", Own, "Lists mailboxes with deleted messages", deleted::mailboxes),
+        get("/accounts/{address}/deleted/{mailbox}", Own, "Lists deleted messages", deleted::list),
+        get(
+            "/accounts/{address}/deleted/{mailbox}/messages",
+            Own,
+            "Exports deleted messages",
+            deleted::export,
+        ),
+        post(
+            "/accounts/{address}/deleted/{mailbox}/restore",
+            Own,
+            "Restores deleted messages",
+            deleted::restore,
+        ),
+        get(held, Server, "Shows the legal hold of an account", hold::show),
+        put(held, Server, "Puts an account under a legal hold", hold::begin),
+        delete(held, Server, "Releases a legal hold", hold::end),
     ]
 }
 

@@ -19,6 +19,7 @@ pub fn all_checks() -> Vec<Check> {
         trace::fuzzing::CHECKS,
         backup::fuzzing::CHECKS,
         mailstore::fuzzing::INDEX_CHECKS,
+        mailstore::fuzzing::HOLD_CHECKS,
     ]
     .concat()
 }

@@ -31,8 +31,10 @@ impl DataFormat {
     pub const DOMAIN_SCRIPTS: Self = Self(4);
     /// Queued mail can require TLS for the rest of its way.
     pub const SENDER_TLS: Self = Self(4);
+    /// Accounts can have a legal hold, which stops the purge of their expunged messages.
+    pub const LEGAL_HOLD: Self = Self(5);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::SEARCH_INDEX;
+    pub const CURRENT: Self = Self::LEGAL_HOLD;
 
     /// Returns the octet by which a node states this format beside other data.
     pub(crate) fn octet(self) -> u8 {

@@ -7,6 +7,7 @@ use super::Counters;
 use super::checkpoints::codec::{self, CheckpointHeader};
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
+use super::records::hold::LegalHold;
 use super::records::import::ImportRecord;
 use super::records::keys;
 use super::records::keywords::KeywordTable;
@@ -47,6 +48,9 @@ pub(crate) const CHECKS: &[Check] = &[
 
 /// Checks of the search index.
 pub(crate) const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<ScheduledRecord>, word_table];
+
+/// Check of the legal hold.
+pub(crate) const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
 
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;

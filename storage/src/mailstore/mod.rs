@@ -9,7 +9,7 @@
 //! - `MailboxEdit`, which every commit uses; mailbox locks; bulk inserts; reading of UID sets
 //! - views: current snapshots of the open mailboxes
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND,
-//!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations
+//!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal hold
 //! - the search index
 //! - deferred tasks, and recovery after data loss
 
@@ -38,6 +38,7 @@ pub use commands::acl::MailboxAcl;
 pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
 pub use commands::copy_move::{CopyTarget, CopyUid};
+pub use commands::deleted::{DeletedMail, DeletedMessage};
 pub use commands::mailboxes::Mailbox;
 pub use commands::metadata::{MetadataChange, MetadataEntry};
 pub use commands::read_message::MessageReader;
@@ -48,6 +49,7 @@ pub use mailbox_name::{MailboxName, SpecialUse};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use quota::{Quota, Usage};
 pub use records::counters::Counters;
+pub use records::hold::LegalHold;
 pub(crate) use records::message::internal_date;
 pub use recovery::AccountAfterLoss;
 pub use search_index::pattern::SearchPattern;

@@ -7,6 +7,7 @@ use sterna_storage::mailstore::{MailboxName, Rights};
 use sterna_storage::types::{Address, DomainName};
 
 use crate::cli::byte_size::Quota;
+use crate::cli::moment::Moment;
 use crate::http::types::TypedAddress;
 
 /// `sterna account`
@@ -89,6 +90,27 @@ pub enum AccountCommand {
         #[arg(long)]
         remove: bool,
     },
+    /// List the mailboxes with deleted messages that can be restored, or these messages of one mailbox
+    Deleted {
+        /// Address of the account
+        address: Address,
+        /// List the messages of this mailbox
+        #[arg(long, value_name = "NAME")]
+        mailbox: Option<MailboxName>,
+    },
+    /// Restore deleted messages and mailboxes, with their flags
+    Undelete(UndeleteArgs),
+    /// Show, begin or release a legal hold: it keeps all mail that the account deletes, and the account itself
+    Hold {
+        /// Address of the account
+        address: Address,
+        /// Begin the hold, with a note such as the name of a case
+        #[arg(long, value_name = "TEXT", conflicts_with = "release")]
+        reason: Option<String>,
+        /// End the hold. What it has kept is deleted for good within 16 days
+        #[arg(long)]
+        release: bool,
+    },
     /// Delete an account and its mail
     #[command(alias = "remove")]
     Delete {
@@ -98,6 +120,25 @@ pub enum AccountCommand {
         #[arg(long)]
         yes: bool,
     },
+}
+
+/// `sterna account undelete`
+#[derive(Debug, Args)]
+pub struct UndeleteArgs {
+    /// Address of the account
+    pub address: Address,
+    /// Restore the messages of this mailbox
+    #[arg(long, value_name = "NAME", required_unless_present = "since")]
+    pub mailbox: Option<MailboxName>,
+    /// Restore those deleted since then: an age such as 2h, or a time in UTC such as 2027-01-31T14:00
+    #[arg(long, value_name = "WHEN")]
+    pub since: Option<Moment>,
+    /// Restore only these, as `sterna account deleted` lists them
+    #[arg(long, requires = "mailbox", num_args = 1.., value_delimiter = ',')]
+    pub uid: Vec<u32>,
+    /// Mailbox that receives the messages. Default: where they were
+    #[arg(long, value_name = "NAME")]
+    pub into: Option<MailboxName>,
 }
 
 /// `sterna account role`

@@ -107,6 +107,9 @@ pub enum Command {
         /// Folder for the Maildir; created if it does not exist
         #[arg(required_unless_present = "directory")]
         path: Option<PathBuf>,
+        /// Also write the deleted messages that are still kept, into folders below `Deleted`
+        #[arg(long, conflicts_with = "directory")]
+        deleted: bool,
         /// Instead print all domains, accounts, aliases and groups, as a file for `sterna apply`
         #[arg(long, conflicts_with_all = ["account", "path"])]
         directory: bool,

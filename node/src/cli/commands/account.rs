@@ -69,6 +69,9 @@ impl ApiCommands {
                 let result = self.client.delete(&path).await?;
                 self.changed(&format!("The second factor of {address} is removed."), &result)
             }
+            AccountCommand::Deleted { address, mailbox } => self.deleted(&address, mailbox).await,
+            AccountCommand::Undelete(arguments) => self.undelete(arguments).await,
+            AccountCommand::Hold { address, reason, release } => self.hold(&address, reason, release).await,
             AccountCommand::Delete { address, yes } => {
                 if !yes && !self.confirm_deletion(&address).await? {
                     return Ok(self.output.say("Nothing is deleted.")?);

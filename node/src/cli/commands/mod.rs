@@ -7,6 +7,7 @@ pub(in crate::cli) mod backup;
 pub(in crate::cli) mod bodies;
 pub(in crate::cli) mod check;
 pub(in crate::cli) mod cluster;
+mod deleted;
 pub(in crate::cli) mod doctor;
 pub(in crate::cli) mod domain;
 pub(in crate::cli) mod group;

@@ -1,5 +1,6 @@
 //! A folder of a Maildir to which messages are added.
 
+use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
@@ -22,8 +23,8 @@ pub(super) struct MaildirFolder {
     keywords: Vec<String>,
     /// Highest UID of an earlier export, 0 without one.
     pub(super) last_uid: u32,
-    /// Number of messages of earlier exports.
-    pub(super) existing: u64,
+    /// UIDs of the messages of earlier exports.
+    pub(super) existing: HashSet<u32>,
 }
 
 impl MaildirFolder {
@@ -43,12 +44,12 @@ impl MaildirFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error).with_context(|| format!("reading {}", path.display())),
         };
-        let mut folder = Self { path, uid_validity, keywords, last_uid: 0, existing: 0 };
+        let mut folder = Self { path, uid_validity, keywords, last_uid: 0, existing: HashSet::new() };
         for part in ["cur", "new"] {
             for entry in fs::read_dir(folder.path.join(part))? {
                 if let Some(uid) = folder.exported_uid(&entry?.file_name().to_string_lossy()) {
                     folder.last_uid = folder.last_uid.max(uid);
-                    folder.existing += 1;
+                    folder.existing.insert(uid);
                 }
             }
         }
@@ -254,7 +255,7 @@ mod tests {
         assert_eq!(uids, "3 V9 N8\n7 :1600000000.U7V9.sterna\n");
         let last = |uid_validity| {
             let again = MaildirFolder::open(root.path().into(), uid_validity, true).expect("opens");
-            (again.last_uid, again.existing, again.keywords)
+            (again.last_uid, again.existing.len(), again.keywords)
         };
         assert_eq!(last(9), (7, 1, vec!["$Forwarded".to_owned()]));
         assert_eq!(last(8).0, 0);

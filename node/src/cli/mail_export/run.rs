@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::bail;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
+use sterna_storage::mailstore::MailboxName;
 use sterna_storage::types::Address;
 
 use super::maildir_folder::{MaildirFolder, replace};
@@ -13,7 +14,7 @@ use super::message_stream::MessageStream;
 use crate::cli::api_client::{Client, percent_encode};
 use crate::cli::output::Output;
 use crate::cli::progress_bar::Bar;
-use crate::http::types::{MailboxView, Page};
+use crate::http::types::{DeletedMailView, MailboxView, Page};
 use crate::mail_sources::maildir::maildir_name;
 
 /// Results so far.
@@ -25,27 +26,66 @@ struct Totals {
     failed: Vec<Value>,
 }
 
-/// Writes all mail of the account into a Maildir.
+/// Writes all mail of the account into a Maildir, `with_deleted` also what is retained of its deleted mail.
 pub(in crate::cli) async fn run(
     client: &Client,
     output: &Output,
     account: &Address,
     root: &Path,
+    with_deleted: bool,
 ) -> anyhow::Result<()> {
-    let path = format!("/accounts/{}/mailboxes", percent_encode(account.to_string()));
-    let mailboxes = Page::<MailboxView>::deserialize(client.get(&path).await?)?.items;
-    let (mut bar, mut totals) = (Bar::new(), Totals::default());
-    for mailbox in &mailboxes {
-        let name = maildir_name(mailbox.name.levels());
+    let path = format!("/accounts/{}", percent_encode(account.to_string()));
+    let mailboxes = Page::<MailboxView>::deserialize(client.get(&format!("{path}/mailboxes")).await?)?.items;
+    let open = |name: Option<String>, uid_validity| {
         let folder = name.as_ref().map_or_else(|| root.to_owned(), |name| root.join(name));
-        let mut folder = MaildirFolder::open(folder, mailbox.uid_validity, name.is_none())?;
-        totals.existed += folder.existing;
-        let messages = format!("{path}/{}/messages?after={}", mailbox.id, folder.last_uid);
-        let mut stream = MessageStream::new(client.download(&messages).await?);
+        MaildirFolder::open(folder, uid_validity, name.is_none())
+    };
+    let mut export = Export { client, output, bar: Bar::new(), totals: Totals::default() };
+    for mailbox in &mailboxes {
+        let folder = open(maildir_name(mailbox.name.levels()), mailbox.uid_validity)?;
+        let messages = format!("{path}/mailboxes/{}/messages?after={}", mailbox.id, folder.last_uid);
+        export.write(&messages, &mailbox.name, folder).await?;
+    }
+    if with_deleted {
+        let deleted = client.get(&format!("{path}/deleted")).await?;
+        for mailbox in Page::<DeletedMailView>::deserialize(deleted)?.items {
+            let name = maildir_name(["Deleted"].into_iter().chain(mailbox.name.levels()));
+            // All of them: messages are not deleted in the order of their UIDs.
+            let messages = format!("{path}/deleted/{}/messages", mailbox.id);
+            export.write(&messages, &mailbox.name, open(name, mailbox.uid_validity)?).await?;
+        }
+    }
+    export.bar.finish()?;
+    add_subscriptions(root, &mailboxes)?;
+    export.totals.print(output)
+}
+
+struct Export<'a> {
+    client: &'a Client,
+    output: &'a Output,
+    bar: Bar,
+    totals: Totals,
+}
+
+impl Export<'_> {
+    /// Writes the messages at this path of the API that the folder lacks.
+    async fn write(
+        &mut self,
+        path: &str,
+        mailbox: &MailboxName,
+        mut folder: MaildirFolder,
+    ) -> anyhow::Result<()> {
+        let Self { client, output, bar, totals } = self;
+        totals.existed += folder.existing.len() as u64;
+        let mut stream = MessageStream::new(client.download(path).await?);
         while let Some(message) = stream.next().await? {
+            if folder.existing.contains(&message.uid) {
+                while stream.text().await?.is_some() {}
+                continue;
+            }
             if let Some(error) = message.error {
-                output.warn(format!("not exported: {}, UID {}: {error}", mailbox.name, message.uid))?;
-                totals.failed.push(json!({ "mailbox": mailbox.name, "uid": message.uid, "reason": error }));
+                output.warn(format!("not exported: {mailbox}, UID {}: {error}", message.uid))?;
+                totals.failed.push(json!({ "mailbox": mailbox, "uid": message.uid, "reason": error }));
                 continue;
             }
             let mut file = folder.begin(&message)?;
@@ -54,13 +94,10 @@ pub(in crate::cli) async fn run(
             }
             file.finish()?;
             totals.exported += 1;
-            bar.draw("Export", None, &format!("{} messages, {}", totals.exported, mailbox.name))?;
+            bar.draw("Export", None, &format!("{} messages, {mailbox}", totals.exported))?;
         }
-        folder.finish()?;
+        folder.finish()
     }
-    bar.finish()?;
-    add_subscriptions(root, &mailboxes)?;
-    totals.print(output)
 }
 
 /// Adds the subscribed names to those that the Maildir has.

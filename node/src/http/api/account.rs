@@ -167,7 +167,18 @@ pub(in crate::http) async fn delete(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&admin, &address.0).await?;
-    admin.directory.delete_account(account.id).await?;
+    delete_unless_held(&admin, &account).await?;
     tracing::info!(account = %account.address, "account deleted");
     Ok(admin.changed(Empty {}).await)
+}
+
+/// Deletes an account with its mail. Fails if it is under a legal hold.
+pub(super) async fn delete_unless_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
+    if admin.mail.hold(account.id).await?.is_some() {
+        let address = &account.address;
+        return Err(ApiError::invalid(format!(
+            "{address} is under a legal hold: an administrator of the server must release it first"
+        )));
+    }
+    Ok(admin.directory.delete_account(account.id).await?)
 }

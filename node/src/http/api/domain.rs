@@ -228,7 +228,7 @@ async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress)
             return Ok(deleted);
         }
         for account in page.items {
-            admin.directory.delete_account(account.id).await?;
+            super::account::delete_unless_held(admin, &account).await?;
             deleted += 1;
         }
         teller.done(deleted).await;

@@ -1,5 +1,7 @@
 //! Handler that returns the messages of a mailbox with their text.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse as _;
@@ -40,15 +42,22 @@ pub(in crate::http) async fn messages(
     tracing::info!(account = %account.address, %mailbox, after, "messages exported");
     let first = Uid::new(after.saturating_add(1)).unwrap_or(Uid::MAX);
     let records = admin.mail.records(account.id, mailbox, first..=Uid::MAX);
-    let admin = admin.0;
-    let messages = records.and_then(move |(uid, record)| {
+    Ok(response(admin.0, records.map_ok(|(_, record)| record)))
+}
+
+/// Returns the response with these messages.
+pub(super) fn response(
+    admin: Arc<ApiState>,
+    records: impl Stream<Item = Result<MessageMetadata>> + Send + 'static,
+) -> Messages {
+    let messages = records.and_then(move |record| {
         let admin = admin.clone();
-        async move { Ok(message(&admin, uid, &record).await) }
+        async move { Ok(message(&admin, record.uid, &record).await) }
     });
     // An error here ends the response early, which the client notices.
     let octets = messages.try_flatten();
     let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
-    Ok(Messages((headers, Body::from_stream(octets)).into_response()))
+    Messages((headers, Body::from_stream(octets)).into_response())
 }
 
 /// Returns one message. If it cannot be read, its line says why.

@@ -107,6 +107,10 @@ const PRIVATE: &[&str] = &[
     "GET /accounts/{address}/import",
     "DELETE /accounts/{address}/import",
     "POST /accounts/{address}/import/lookup",
+    "GET /accounts/{address}/deleted",
+    "GET /accounts/{address}/deleted/{mailbox}",
+    "GET /accounts/{address}/deleted/{mailbox}/messages",
+    "POST /accounts/{address}/deleted/{mailbox}/restore",
 ];
 
 /// Routes that administrators of a domain may use besides, for that domain.
@@ -164,6 +168,9 @@ const SERVER: &[&str] = &[
     "POST /alias-domains",
     "DELETE /alias-domains/{name}",
     "POST /accounts/import",
+    "GET /accounts/{address}/hold",
+    "PUT /accounts/{address}/hold",
+    "DELETE /accounts/{address}/hold",
     "GET /administrators",
     "GET /queue/counts",
     "GET /settings",

@@ -8,6 +8,7 @@ mod audit;
 mod backups;
 mod bodies;
 mod cluster;
+mod deleted;
 mod domain;
 mod group;
 mod import;
@@ -41,6 +42,9 @@ pub use backups::{
 };
 pub use bodies::{BodiesView, RequestsView, VerifyView};
 pub use cluster::{ClusterView, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
+pub use deleted::{
+    DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
+};
 pub use domain::{
     AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsRecord, DomainChange, DomainView, NewDkimView,
     NewDomainView,

@@ -37,7 +37,9 @@ impl BodyStore {
                 Ok(true) if begun.elapsed() < LONGEST_WAIT => tokio::time::sleep(LOOK_INTERVAL).await,
                 Ok(true) => {
                     if !self.inner.is_standby_slow.swap(true, Ordering::Relaxed) {
-                        tracing::warn!("a standby is slow to copy message bodies, packing continues without it");
+                        tracing::warn!(
+                            "a standby is slow to copy message bodies, packing continues without it"
+                        );
                     }
                     return;
                 }

@@ -256,7 +256,8 @@ impl MailStore {
         let step = (TRANSFER_STEP_MESSAGES, BATCH_OCTETS);
         let (load, rest) = MessageBatch::read(tx, pick, step).await?;
         let mut copied = CopyUid::default();
-        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved: true });
+        let moved = pick.mailbox.account == to.mailbox.account;
+        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved });
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             let into = target.as_mut().unwrap_or(&mut source);
             copied.target.push(self.copy_one(tx, into, (&load, message, summary), (to.flags, now)).await?);

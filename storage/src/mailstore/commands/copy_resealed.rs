@@ -91,7 +91,7 @@ impl MailStore {
         let octets = batch.iter().map(|one| one.message.size_octets()).sum();
         QuotaHeadroom::read(tx, to.mailbox.account, domains.1, to.limits).await?.reserve(octets)?;
         let mut moved = CopyUid::default();
-        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved: true });
+        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved: false });
         for one in batch {
             let Some(old) = tx.get(&keys::message(from, one.uid.get())).await? else { continue };
             let old = StoredMessage::decode(&old)?;

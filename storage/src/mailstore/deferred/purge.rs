@@ -9,6 +9,7 @@ use crate::kv::{KeyRange, RangeOptions, Transaction};
 use crate::limits::DEFERRED_STEP_MESSAGES;
 use crate::mailstore::MailStore;
 use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::hold::read_hold;
 use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::MailboxRecord;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
@@ -35,12 +36,22 @@ fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
 }
 
 impl MailStore {
-    // Deletes the messages that were expunged from the mailbox before `cutoff`.
-    pub(super) async fn purge(&self, day: u32, mailbox: MailboxKey, cutoff: Timestamp) -> Result<bool> {
+    // Deletes the messages that were expunged from the mailbox before `cutoff`. Under a legal hold it moves the task to
+    // today instead, so that a mailbox never has more tasks than the restore window has days.
+    pub(super) async fn purge(
+        &self,
+        day: u32,
+        mailbox: MailboxKey,
+        (cutoff, now): (Timestamp, Timestamp),
+    ) -> Result<bool> {
         let mut range = keys::all_of_mailbox(subspace::EXPUNGED, mailbox);
         loop {
             let from = range.clone();
             let purge = async |tx: &mut Transaction| {
+                if read_hold(tx, mailbox.account).await?.is_some() {
+                    schedule_purge(tx, mailbox, now);
+                    return Ok(None);
+                }
                 let kept = tx.range(from.clone(), step(DEFERRED_STEP_MESSAGES)).collect().await?;
                 for (key, value) in &kept {
                     let expunged = unless_damaged(key, ExpungedMessage::decode(value))?;
@@ -89,7 +100,7 @@ impl MailStore {
     }
 
     // Turns the messages of a deleted mailbox into expunged ones.
-    pub(super) async fn purge_mailbox(
+    pub(in crate::mailstore) async fn purge_mailbox(
         &self,
         work: DeferredTask,
         mailbox: MailboxKey,
@@ -104,7 +115,9 @@ impl MailStore {
         loop {
             let from = left.clone();
             let drain = async |tx: &mut Transaction| {
-                let messages = tx.range(from.clone(), step(DEFERRED_STEP_MESSAGES)).collect().await?;
+                // With a conflict: a second worker must not undo the restore of a message.
+                let options = RangeOptions { snapshot: false, ..step(DEFERRED_STEP_MESSAGES) };
+                let messages = tx.range(from.clone(), options).collect().await?;
                 for (key, value) in &messages {
                     let Some(message) = unless_damaged(key, StoredMessage::decode(value))? else { continue };
                     let gone = ExpungeInfo { at: now, moved: false };

@@ -112,7 +112,7 @@ impl MailStore {
 
     async fn work_on(&self, work: DeferredTask, now: Timestamp) -> Result<bool> {
         match work {
-            DeferredTask::Purge { day, mailbox } => self.purge(day, mailbox, self.cutoff(now)).await,
+            DeferredTask::Purge { day, mailbox } => self.purge(day, mailbox, (self.cutoff(now), now)).await,
             DeferredTask::Drain { mailbox } => self.purge_mailbox(work, mailbox, now).await,
             DeferredTask::Erase { account } => self.purge_account(work, account).await,
             DeferredTask::Block { mailbox } => {

@@ -45,6 +45,10 @@ pub(in crate::mailstore) fn names_revision(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(3).finish()
 }
 
+pub(in crate::mailstore) fn hold(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(4).finish()
+}
+
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {
     KeyWriter::new(subspace::DOMAIN_USAGE).u64(domain.0).u8(shard).finish()
 }

@@ -133,7 +133,7 @@ pub(crate) async fn internal_date(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct ExpungedMessage {
     pub(in crate::mailstore) at: Timestamp,
-    // Moved to another mailbox of the account, so a restore should not bring it back.
+    // Moved to another mailbox of the account, or restored, so a restore should not bring it back.
     pub(in crate::mailstore) moved: bool,
     pub(in crate::mailstore) message: StoredMessage,
 }

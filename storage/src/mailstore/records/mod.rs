@@ -4,6 +4,7 @@ pub(in crate::mailstore) mod at_loss;
 pub(in crate::mailstore) mod change_log;
 pub(in crate::mailstore) mod counters;
 pub(in crate::mailstore) mod deferred_task;
+pub(in crate::mailstore) mod hold;
 pub(in crate::mailstore) mod import;
 pub(in crate::mailstore) mod keys;
 pub(in crate::mailstore) mod keywords;

@@ -5,6 +5,7 @@ mod checkpoints;
 mod commands;
 mod concurrency;
 mod deferred;
+mod deleted;
 mod import;
 mod mailboxes;
 mod metadata;

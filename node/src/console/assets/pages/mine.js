@@ -1,9 +1,10 @@
-// The page of every account: password, aliases, absence note, and what has happened to its mail.
+// The page of every account: password, aliases, absence note, deleted mail, and what has happened to its mail.
 
 import { get, path, put } from '../api.js';
 import { absence } from '../absence.js';
 import { aliasesOf } from '../aliases.js';
 import { appPasswords } from '../app_passwords.js';
+import { deletedMail } from '../deleted.js';
 import { fill, h } from '../dom.js';
 import { groupsOfOwner } from '../groups.js';
 import { t } from '../i18n.js';
@@ -19,6 +20,7 @@ export async function show({ session }) {
   return [
     head(t('My account'), { below }),
     h('div', { class: 'columns' }, absence(address), h('div', { class: 'stack' }, password(address), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
+    deletedMail(address),
     mail(address),
   ];
 }

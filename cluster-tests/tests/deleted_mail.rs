@@ -1,0 +1,102 @@
+//! Mail that a user has deleted by IMAP comes back by command, and a legal hold keeps the account.
+
+use std::fs;
+
+use serde_json::Value;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+
+use crate::support::mail::{self, command};
+
+fn json(server: &TestServer, arguments: &[&str]) -> Value {
+    serde_json::from_str(&server.cli(&[arguments, &["--json"]].concat()).stdout).expect("JSON")
+}
+
+#[test]
+fn deleted_messages_and_folders_come_back() {
+    let (server, ann) = (TestServer::start(&["ann"]), address("ann"));
+    for subject in ["=?utf-8?q?Gr=C3=BC=C3=9Fe?=", "second", "third"] {
+        mail::deliver(&server, "ann", subject);
+    }
+    let before = mail::wait_for_messages(&server, "ann", 3);
+    let mut wire = mail::log_in(&server, "ann");
+    for line in [
+        "CREATE Work/2026",
+        "SELECT INBOX",
+        "STORE 1:3 +FLAGS (\\Flagged $Label1)",
+        "MOVE 3 Work/2026",
+        "STORE 1:2 +FLAGS (\\Deleted)",
+        "EXPUNGE",
+        "DELETE Work/2026",
+    ] {
+        command(&mut wire, line);
+    }
+    let listed = wait_for("the deleted folder", || {
+        Some(json(&server, &["account", "deleted", &ann])).filter(|listed| !listed[1].is_null())
+    });
+    assert_eq!(
+        (&listed[0]["name"], &listed[0]["messages"]),
+        (&"INBOX".into(), &2.into()),
+        "not the moved one"
+    );
+    assert_eq!((&listed[1]["name"], &listed[1]["mailbox_deleted"]), (&"Work/2026".into(), &true.into()));
+    let messages = json(&server, &["account", "deleted", &ann, "--mailbox", "INBOX"]);
+    assert_eq!((&messages[1]["uid"], &messages[1]["subject"]), (&1.into(), &"Gr\u{fc}\u{df}e".into()));
+
+    let one = ["account", "undelete", &ann, "--mailbox", "INBOX", "--uid", "1"];
+    assert_eq!(json(&server, &one)["restored"], 1);
+    assert_eq!(json(&server, &one)["restored"], 0);
+    assert!(command(&mut wire, "NOOP").contains(&"* 1 EXISTS".to_owned()), "open sessions see it");
+    assert_eq!(json(&server, &["account", "undelete", &ann, "--since", "2999-01-01"])["restored"], 0);
+    assert_eq!(json(&server, &["account", "undelete", &ann, "--since", "1h"])["restored"], 2);
+    assert_eq!(mail::messages(&server, "ann"), before[..2]);
+    for mailbox in ["INBOX", "Work/2026"] {
+        command(&mut wire, &format!("EXAMINE {mailbox}"));
+        let flags = command(&mut wire, "FETCH 1 FLAGS").remove(0);
+        assert!(
+            flags.contains("\\Flagged") && flags.contains("$Label1") && !flags.contains("Deleted"),
+            "{flags}"
+        );
+    }
+    assert!(command(&mut wire, "LSUB \"\" Work/*").iter().any(|line| line.contains("Work/2026")));
+    let nothing = run(&mut server.command(&one)).failed().stderr;
+    assert!(nothing.contains("INBOX has no deleted messages"), "{nothing}");
+}
+
+#[test]
+fn legal_hold_keeps_account_and_its_deleted_mail() {
+    let (server, ann) = (TestServer::start(&["ann"]), address("ann"));
+    for subject in ["first", "second"] {
+        mail::deliver(&server, "ann", subject);
+    }
+    mail::wait_for_messages(&server, "ann", 2);
+    server.cli(&["account", "hold", &ann, "--reason", "case 17"]);
+    assert_eq!(json(&server, &["account", "hold", &ann])["reason"], "case 17");
+    for deletion in
+        [&["account", "delete", &ann, "--yes"][..], &["domain", "delete", DOMAIN, "--with-accounts"]]
+    {
+        let refusal = run(&mut server.command(deletion)).failed().stderr;
+        assert!(refusal.contains("under a legal hold"), "{refusal}");
+    }
+
+    // The second export finds a message with a lower UID than the first.
+    let folder = tempfile::tempdir().expect("a folder");
+    let export = ["export", &ann, folder.path().to_str().expect("UTF-8"), "--deleted"];
+    let mut wire = mail::log_in(&server, "ann");
+    command(&mut wire, "SELECT INBOX");
+    for (uid, exported) in [(2, 1), (1, 2)] {
+        command(&mut wire, &format!("UID STORE {uid} +FLAGS (\\Deleted)"));
+        command(&mut wire, "EXPUNGE");
+        server.cli(&export);
+        assert_eq!(
+            fs::read_dir(folder.path().join(".Deleted.INBOX/cur")).expect("written").count(),
+            exported
+        );
+    }
+    let audit = server.cli(&["audit", "--object", &ann]).stdout;
+    assert!(audit.contains("case 17") && audit.contains("Exports deleted messages"), "{audit}");
+
+    server.cli(&["account", "hold", &ann, "--release"]);
+    server.cli(&["account", "delete", &ann, "--yes"]);
+}

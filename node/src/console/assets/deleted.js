@@ -1,0 +1,43 @@
+// Deleted messages and folders of the own account, which can be restored.
+
+import { get, path, post } from './api.js';
+import { fill, h } from './dom.js';
+import { ago, number } from './format.js';
+import { t } from './i18n.js';
+import { attempt, button, card, cardTitle, notice, pages, table } from './ui.js';
+
+/** A card with the folders that have deleted messages, or with these messages of one folder. */
+export function deletedMail(address) {
+  const element = h('div');
+  const at = (...rest) => ['accounts', address, 'deleted', ...rest];
+  const restore = (folder, uids, then) => attempt(async () => {
+    let [count, after] = [0, undefined];
+    do {
+      const done = await post(path(at(folder.id, 'restore')), { uids, after });
+      [count, after] = [count + done.restored, done.next];
+    } while (after);
+    notice(t('Restored to {name}: {count}', { name: folder.name, count: number(count) }));
+    then();
+  });
+  const folders = () => fill(element, card(t('Deleted mail'), pages({
+    load: () => get(path(at())),
+    show: (items) => table([
+      [t('Folder'), (one) => [one.name, one.mailbox_deleted && h('span', { class: 'sub' }, t('The folder was deleted'))]],
+      [t('Messages'), (one) => number(one.messages), 'number'],
+      [t('Deleted'), (one) => ago(one.at)],
+      ['', (one) => [button(t('Show'), () => messages(one), 'plain'), button(t('Restore all'), () => restore(one, undefined, folders), 'plain')], 'actions'],
+    ], items, t('Deleted mail')),
+    empty: t('Messages and folders that you delete can be restored here for 14 days.'),
+  })));
+  const messages = (folder) => fill(element, card(cardTitle(t('Deleted from {name}', { name: folder.name }), button(t('All folders'), folders, 'plain')), pages({
+    load: (after) => get(path(at(folder.id), { after })),
+    show: (items) => table([
+      [t('Subject'), (one) => [one.subject || t('none'), h('span', { class: 'sub' }, one.from)], 'break'],
+      [t('Deleted'), (one) => ago(one.at)],
+      ['', (one) => button(t('Restore'), () => restore(folder, [one.uid], () => messages(folder)), 'plain'), 'actions'],
+    ], items, t('Deleted mail')),
+    empty: t('All messages are restored.'),
+  })));
+  folders();
+  return element;
+}

@@ -1,0 +1,51 @@
+//! Begins and ends the legal hold of an account. The purge looks at it in each transaction.
+
+use crate::kv::record::Record as _;
+use crate::kv::{DataFormat, Transaction};
+use crate::limits::HOLD_REASON_OCTETS;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::hold::{LegalHold, read_hold};
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+use crate::types::AccountId;
+use crate::{Error, Result};
+
+impl MailStore {
+    /// Returns the hold of an account, if it has one.
+    pub async fn hold(&self, account: AccountId) -> Result<Option<LegalHold>> {
+        read_hold(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Keeps all expunged messages of an account from now on. Of an existing hold only the reason changes. `NotFound`,
+    /// `Invalid`.
+    pub async fn begin_hold(&self, account: AccountId, reason: &str) -> Result<LegalHold> {
+        if reason.len() > HOLD_REASON_OCTETS || reason.chars().any(char::is_control) {
+            let text = format!("a reason has at most {HOLD_REASON_OCTETS} octets and no control characters");
+            return Err(Error::Invalid(text.into()));
+        }
+        let begin = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
+            // An older node would go on purging.
+            if !tx.may_write(DataFormat::LEGAL_HOLD) {
+                return Err(Error::Invalid("a legal hold needs all nodes to run this release".into()));
+            }
+            read_account(tx, account).await?;
+            let since = match read_hold(tx, account).await? {
+                Some(known) => known.since,
+                None => tx.now().await?,
+            };
+            let hold = LegalHold { since, reason: reason.to_owned() };
+            tx.set(keys::hold(account), hold.encode());
+            Ok(hold)
+        });
+        begin.await
+    }
+
+    /// Ends the hold of an account, if it has one. What it has kept is purged within one restore window.
+    pub async fn end_hold(&self, account: AccountId) -> Result<()> {
+        let end = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
+            tx.clear(keys::hold(account));
+            Ok(())
+        });
+        end.await
+    }
+}

@@ -1,0 +1,30 @@
+//! The legal hold of an account.
+
+use serde::{Deserialize, Serialize};
+
+use super::keys;
+use crate::Result;
+use crate::kv::Transaction;
+use crate::kv::record::Record;
+use crate::types::{AccountId, Timestamp};
+
+/// `A acct 4`: while it exists, no expunged message of the account is purged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LegalHold {
+    /// When it began, by the store clock.
+    pub since: Timestamp,
+    /// What the administrator has noted, such as the name of a case.
+    pub reason: String,
+}
+
+impl Record for LegalHold {
+    const VERSION: u8 = 1;
+}
+
+/// Reads the hold of an account. One that begins before the commit is a conflict.
+pub(in crate::mailstore) async fn read_hold(
+    tx: &mut Transaction,
+    account: AccountId,
+) -> Result<Option<LegalHold>> {
+    tx.get(&keys::hold(account)).await?.map(|value| LegalHold::decode(&value)).transpose()
+}
