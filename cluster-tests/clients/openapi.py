@@ -68,6 +68,9 @@ check("PUT", "/accounts/{address}/active-script", 200, {"name": "main"}, address
 check("POST", "/accounts/{address}/mailboxes", 200, {"name": "Work"}, address=ann)
 check("POST", "/accounts/{address}/import/lookup", 200, {"ids": ["0" * 32]}, address=ann)
 check("POST", "/accounts/{address}/app-passwords", 201, {"name": "Phone"}, address=ann)
+check("POST", "/accounts/{address}/deleted/{mailbox}/restore", 200, {"since": 0}, address=ann, mailbox="1")
+check("PUT", "/accounts/{address}/hold", 200, {"reason": "a case"}, address=ann)
+check("POST", "/accounts/{address}/rename", 200, {"address": "Bob@example.test"}, address=bob)
 check("PATCH", "/settings", 200, {"postmaster": ann})
 check("POST", "/queue/actions/{action}", 200, query="?all=true", action="retry")
 check("POST", "/bodies/verify", 200)
@@ -80,7 +83,7 @@ missing = {"/queue/{id}": 404, "/trace/{id}": 404, "/cluster": 400, "/region/hel
 missing["/region/drill"] = 400
 missing["/backups"] = (200, 400)
 for route, path in document["paths"].items():
-    if "get" not in path or route in ("/openapi.json", "/accounts/{address}/mailboxes/{mailbox}/messages"):
+    if "get" not in path or route == "/openapi.json" or route.endswith("/{mailbox}/messages"):
         continue
     given = {**samples, "name": "main"} if "/accounts/{address}/scripts" in route else samples
     if route == "/aliases/{address}":

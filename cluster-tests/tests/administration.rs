@@ -12,6 +12,8 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer, address};
 
+use crate::support::mail;
+
 #[test]
 fn addresses_that_lead_nowhere_are_reported() {
     let server = TestServer::start(&["ann"]);
@@ -82,6 +84,42 @@ fn doctor_names_missing_records_until_they_are_published() {
     zone.add_host_name(Ipv4Addr::LOCALHOST, HOST_NAME);
     let second = server.cli(&["doctor"]).stdout;
     assert!(second.contains("No problems") && second.contains("220 mx.example.test"), "{second}");
+}
+
+#[test]
+fn renamed_account_keeps_mail_shares_and_groups() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let [ann, anna, bob, team] = ["ann", "anna", "bob", "team"].map(address);
+    server.cli(&["alias", "add", &address("sales"), &ann]);
+    server.cli(&["group", "add", &team, "--owner", &ann]);
+    server.cli(&["group", "add-member", &team, &ann]);
+    server.cli(&["account", "share", &bob, "--with", &ann]);
+    mail::deliver(&server, "ann", "before");
+    let mut session = mail::log_in(&server, "ann");
+    let refusal = |new: &str| run(&mut server.command(&["account", "rename", &ann, new])).failed().stderr;
+    assert!(refusal(&bob).contains("exists"), "{}", refusal(&bob));
+    server.cli(&["domain", "add", "other.test"]);
+    assert!(refusal("ann@other.test").contains("same domain"));
+
+    server.cli(&["account", "rename", &ann, &anna]);
+    session.send_line("a NOOP");
+    session.expect("* BYE");
+    for recipient in ["ann", "anna", "sales", "team"] {
+        mail::deliver(&server, recipient, recipient);
+    }
+    mail::wait_for_messages(&server, "anna", 5);
+    for sender in ["ann", "sales"] {
+        mail::log_in_to_submit(&server, "anna").ask(&format!("MAIL FROM:<{}>", address(sender)), "250");
+    }
+    let listed = mail::command(&mut mail::log_in(&server, "anna"), "LIST \"\" *");
+    assert!(listed.iter().any(|line| line.contains("bob")), "{listed:?}");
+    let group =
+        server.cli(&["group", "show", &team]).stdout + &server.cli(&["group", "members", &team]).stdout;
+    assert!(group.matches(&anna).count() == 2 && !group.contains(&ann), "{group}");
+
+    // Its alias can be taken back.
+    server.cli(&["account", "rename", &anna, &ann]);
+    assert_eq!(mail::count(&server, "ann"), 5);
 }
 
 #[test]

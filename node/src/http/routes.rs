@@ -153,7 +153,7 @@ fn domains() -> [Route; 21] {
     ]
 }
 
-fn accounts() -> [Route; 21] {
+fn accounts() -> [Route; 22] {
     use Access::{Account, Address, Admins, Own, Server};
     [
         get("/accounts", Admins, "Lists or searches accounts", account_list::search),
@@ -162,6 +162,7 @@ fn accounts() -> [Route; 21] {
         get("/accounts/{address}", Account, "Shows an account", account::show),
         patch("/accounts/{address}", Address, "Changes an account", account::update),
         delete("/accounts/{address}", Address, "Deletes an account", account::delete),
+        post("/accounts/{address}/rename", Address, "Renames an account", account::rename),
         put("/accounts/{address}/password", Own, "Changes the own password", password::change),
         get(
             "/accounts/{address}/aliases",

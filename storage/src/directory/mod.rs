@@ -29,6 +29,7 @@ mod lookup;
 mod model;
 mod records;
 mod relay_recipients;
+mod rename;
 mod resolve;
 mod scram;
 mod scripts;

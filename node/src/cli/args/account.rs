@@ -52,6 +52,13 @@ pub enum AccountCommand {
     },
     /// Change an account
     Set(AccountChanges),
+    /// Give an account another address in its domain. The old one becomes an alias
+    Rename {
+        /// Address of the account
+        address: Address,
+        /// Its new address
+        new: TypedAddress,
+    },
     /// Change an account's password; prompts for it
     Password {
         /// Address of the account

@@ -11,7 +11,7 @@ use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
 use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments};
 use crate::cli::output::{Column, cell};
 use crate::cli::password::{self, PasswordInput};
-use crate::http::types::{AccountChange, NewAccountView, RoleView};
+use crate::http::types::{AccountChange, AccountRename, NewAccountView, RoleView};
 
 const ACCOUNT_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),
@@ -54,6 +54,12 @@ impl ApiCommands {
                 Ok(self.output.value(&self.client.get(&at_account(&address)).await?)?)
             }
             AccountCommand::Set(changes) => self.change_account(changes).await,
+            AccountCommand::Rename { address, new } => {
+                let text = format!("The account is {new} now, and logs in with that address.");
+                let (path, rename) =
+                    (format!("{}/rename", at_account(&address)), AccountRename { address: new });
+                self.changed(&text, &self.client.call(Method::POST, &path, Some(&rename)).await?)
+            }
             AccountCommand::Password { address, password } => self.set_password(&address, &password).await,
             AccountCommand::TemporaryPassword { address, remove } => {
                 self.set_temporary_password(&address, remove).await

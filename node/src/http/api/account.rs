@@ -17,8 +17,8 @@ use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::Created;
 use crate::http::state::{ApiState, Context};
 use crate::http::types::{
-    AccountChange, AccountDetails, AccountView, Empty, NewAccountView, Page, PageQuery, WithPropagation,
-    into_addresses,
+    AccountChange, AccountDetails, AccountRename, AccountView, Empty, NewAccountView, Page, PageQuery,
+    WithPropagation, into_addresses,
 };
 use crate::limits;
 
@@ -159,6 +159,17 @@ pub(in crate::http) async fn update(
     if matches!(temporary_password, Some(Some(_))) {
         tracing::info!(account = %account.address, "temporary password created");
     }
+    Ok(admin.changed(AccountView::from(&account)).await)
+}
+
+pub(in crate::http) async fn rename(
+    admin: Context,
+    address: ApiPath<Address>,
+    given: ApiJson<AccountRename>,
+) -> ApiResult<Json<WithPropagation<AccountView>>> {
+    let old = load_or_404(&admin, &address.0).await?;
+    let account = admin.directory.rename_account(old.id, &given.0.address).await?;
+    tracing::info!(account = %account.address, old = %old.address, "account renamed");
     Ok(admin.changed(AccountView::from(&account)).await)
 }
 

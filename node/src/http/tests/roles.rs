@@ -137,6 +137,7 @@ const DOMAIN: &[&str] = &[
     "POST /accounts",
     "PATCH /accounts/{address}",
     "DELETE /accounts/{address}",
+    "POST /accounts/{address}/rename",
     "PUT /accounts/{address}/role",
     "POST /aliases",
     "GET /aliases/{address}",

@@ -164,3 +164,11 @@ pub struct PasswordChange {
     /// The new one.
     pub new: String,
 }
+
+/// The new address of an account.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AccountRename {
+    /// An address in the same domain.
+    pub address: TypedAddress,
+}

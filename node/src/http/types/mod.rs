@@ -32,7 +32,9 @@ pub mod text_schemas;
 mod trace;
 mod typed_address;
 
-pub use account::{AccountChange, AccountDetails, AccountQuery, AccountView, NewAccountView, PasswordChange};
+pub use account::{
+    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, NewAccountView, PasswordChange,
+};
 pub use alias::{AliasView, ResolutionView};
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
 pub use audit::{AuditQuery, AuditValueView, AuditView};

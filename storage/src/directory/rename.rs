@@ -1,0 +1,124 @@
+//! Gives an account another address in its domain. The old one becomes an alias, so that everything which sends mail there
+//! keeps working.
+
+use std::sync::Arc;
+
+use super::account::{check, claim_address};
+use super::app_password::{AppPassword, AppPasswordRecord};
+use super::change_log::{self, CacheKey};
+use super::domain::domain_in;
+use super::group::AddressGroup;
+use super::keys;
+use super::model::{Account, Alias};
+use super::records::{AccountRecord, AddressRecord};
+use super::store::{Directory, encode_bounded};
+use crate::kv::record::Record;
+use crate::kv::{RangeOptions, Transaction};
+use crate::types::{AccountId, Address};
+use crate::{Error, Result, limits};
+
+impl Directory {
+    /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new address is
+    /// in use, except as an alias of this account alone; `Invalid` if it is in another domain.
+    pub async fn rename_account(&self, id: AccountId, new: &Address) -> Result<Arc<Account>> {
+        let missing = || Error::NotFound(format!("account {id}").into());
+        let old = self.account(id).await?.ok_or_else(missing)?.address.clone();
+        self.change(async |tx| {
+            let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
+            let mut account: Account = AccountRecord::decode(&value)?.into();
+            let domain = account.domain;
+            // Its bodies are encrypted with the key of the domain.
+            if domain_in(tx, new.domain()).await? != domain {
+                return Err(Error::Invalid("the new address must be in the same domain".into()));
+            }
+            let old = std::mem::replace(&mut account.address, new.clone());
+            let mut touched = vec![CacheKey::Account(id)];
+            if old.lookup_key() != new.lookup_key() {
+                touched.extend(move_address(tx, &account, &old).await?);
+                drop_scram_keys(tx, &mut account).await?;
+                account.session_epoch += 1;
+            }
+            check(&account)?;
+            tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
+            change_log::append(tx, touched).await
+        })
+        .await?;
+        if old.lookup_key() != new.lookup_key() {
+            self.replace_in_groups(&old, new).await?;
+        }
+        self.account(id).await?.ok_or_else(missing)
+    }
+
+    /// Replaces an address among the owners, senders and members of the groups of all domains.
+    async fn replace_in_groups(&self, old: &Address, new: &Address) -> Result<()> {
+        let mut last_domain = None;
+        loop {
+            let domains = self.domains(last_domain.as_ref(), limits::DIRECTORY_PAGE_ITEMS).await?;
+            for domain in &domains.items {
+                let mut after = None;
+                loop {
+                    let groups =
+                        self.groups(&domain.name, after.as_deref(), limits::DIRECTORY_PAGE_ITEMS).await?;
+                    for group in &groups.items {
+                        self.replace_in_group(group, old, new).await?;
+                    }
+                    after = groups.next;
+                    if after.is_none() {
+                        break;
+                    }
+                }
+            }
+            last_domain = domains.next.and(domains.items.last()).map(|last| last.name.clone());
+            if last_domain.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn replace_in_group(&self, group: &AddressGroup, old: &Address, new: &Address) -> Result<()> {
+        if group.is_owner(old) || group.is_named_sender(old) {
+            let replace = |group: &mut AddressGroup| {
+                for list in [&mut group.owners, &mut group.named_senders] {
+                    if list.iter().any(|address| address.lookup_key() == old.lookup_key()) {
+                        list.retain(|address| {
+                            ![old.lookup_key(), new.lookup_key()].contains(&address.lookup_key())
+                        });
+                        list.push(new.clone());
+                    }
+                }
+            };
+            self.update_group(&group.address, replace).await?;
+        }
+        if self.is_group_member(group, old).await? {
+            self.add_group_members(&group.address, std::slice::from_ref(new)).await?;
+            self.remove_group_members(&group.address, std::slice::from_ref(old)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Assigns its new address to an account, and makes the old one an alias. Returns the affected cache keys.
+async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) -> Result<[CacheKey; 2]> {
+    let (domain, new) = (account.domain, &account.address);
+    let known = tx.get(&keys::address_of(domain, new)).await?;
+    if let Some(AddressRecord::Alias(_, targets)) =
+        known.map(|value| AddressRecord::decode(&value)).transpose()?
+        && targets.iter().all(|target| target.lookup_key() == old.lookup_key())
+    {
+        tx.clear(keys::address_of(domain, new));
+    }
+    let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
+    let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
+    tx.set(keys::address_of(domain, old), encode_bounded(&AddressRecord::from(&alias))?);
+    Ok([claimed, CacheKey::Address(domain, keys::folded(old.local_part()))])
+}
+
+/// Removes the SCRAM keys of all passwords: their salt depends on the address.
+async fn drop_scram_keys(tx: &mut Transaction, account: &mut Account) -> Result<()> {
+    account.scram.clear();
+    for (key, value) in tx.range(keys::app_passwords(account.id), RangeOptions::default()).collect().await? {
+        let password = AppPassword { scram: None, ..AppPasswordRecord::decode(&value)?.into() };
+        tx.set(key, encode_bounded(&AppPasswordRecord::from(&password))?);
+    }
+    Ok(())
+}
