@@ -1,4 +1,4 @@
-//! Existing mail moves in from Dovecot, and is compared message by message. `STERNA_IMPORT_MESSAGES` sets the
+//! Existing mail moves in from Dovecot and hMailServer, and is compared message by message. `STERNA_IMPORT_MESSAGES` sets the
 //! number of messages.
 
 use std::collections::BTreeMap;
@@ -12,6 +12,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::limited_proxy::{AtLimit, LimitedProxy};
 use sterna_cluster_tests::programs::{Run, python, run, run_with};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::test_env::setting;
 
 /// Hash of the text, flags, and date of a message.
 type Message = (String, Vec<String>, Vec<i32>);
@@ -33,9 +34,13 @@ impl Tree {
     }
 
     fn of_sterna(server: &TestServer, account: &str) -> Self {
+        Self::of_login(server, &address(account), PASSWORD)
+    }
+
+    fn of_login(server: &TestServer, login: &str, password: &str) -> Self {
         let mut dump = python("mail_tree.py");
         dump.args(["dump", &server.port(Service::Imaps).to_string()]).arg(server.authority());
-        let found = run(dump.args([&address(account), PASSWORD])).succeeded();
+        let found = run(dump.args([login, password])).succeeded();
         serde_json::from_str(&found.stdout).expect("JSON")
     }
 
@@ -46,7 +51,11 @@ impl Tree {
     /// Checks that the account has exactly this mail, besides empty folders.
     #[track_caller]
     fn assert_moved_to(&self, server: &TestServer, account: &str) {
-        let found = Self::of_sterna(server, account);
+        self.assert_is(&Self::of_sterna(server, account), account);
+    }
+
+    #[track_caller]
+    fn assert_is(&self, found: &Self, account: &str) {
         for (name, messages) in &self.folders {
             let moved = found.folders.get(name).unwrap_or_else(|| panic!("{name} is missing in {account}"));
             for (place, (wanted, moved)) in messages.iter().zip(moved).enumerate() {
@@ -72,7 +81,7 @@ fn of_dovecot(dovecot: &Dovecot, command: &str) -> Command {
 /// Starts Dovecot with a tree of mail.
 fn start_dovecot() -> Option<Dovecot> {
     let dovecot = Dovecot::start()?;
-    let count = std::env::var("STERNA_IMPORT_MESSAGES").unwrap_or_else(|_| "350".to_owned());
+    let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(350).to_string();
     run(of_dovecot(&dovecot, "fill").args([".", &count])).succeeded();
     Some(dovecot)
 }
@@ -152,6 +161,74 @@ fn killed_import_continues_without_duplicates() {
     let rest = mail.messages() + 1 - half;
     assert_counts(&import_by_imap(&server, &dovecot, "ann", dovecot.port), rest, half);
     Tree::of_dovecot(&dovecot).assert_moved_to(&server, "ann");
+}
+
+#[test]
+fn hmailserver_backup_moves_in_after_killed_import() {
+    let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
+    // Several batches in each folder.
+    let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(1200).to_string();
+    let written = run(python("hmailserver_backup.py").arg(folder.path()).arg(count)).succeeded();
+    let mail: Tree = serde_json::from_str(&written.stdout).expect("JSON");
+    let import = |option: &str| {
+        let mut command = server.command(&["import", "hmailserver", option]);
+        command.arg(folder.path().join("hMailServerBackup.xml")).arg(folder.path().join("DataBackup"));
+        command
+    };
+    let json = |run: Run| serde_json::from_str::<serde_json::Value>(&run.stdout).expect("JSON");
+    let ann = || json(run(&mut server.command(&["account", "show", "ann@old.test", "--json"])));
+    let planned = run(&mut import("--dry-run")).succeeded();
+    assert!(
+        planned.stdout.contains("+ group team@old.test") && ann()["error"].is_object(),
+        "{}",
+        planned.stdout
+    );
+    for warning in
+        ["ann@old.test: not imported: rules", "cid@old.test has no password: it is stored with MD5"]
+    {
+        assert!(planned.stderr.contains(warning), "{}", planned.stderr);
+    }
+
+    // The import stalls at the last message of the last folder, whose file is a pipe.
+    let xml = std::fs::read(folder.path().join("hMailServerBackup.xml")).expect("written");
+    let xml = String::from_utf8_lossy(&xml).replace('\0', "");
+    let name = xml.rsplit("Filename=\"").next().and_then(|rest| rest.split('"').next()).expect("a message");
+    let last = folder.path().join("DataBackup/OLD.test/Ann").join(&name[1..3]).join(name);
+    let kept = folder.path().join("kept");
+    std::fs::rename(&last, &kept).expect("its file");
+    run(Command::new("mkfifo").arg(&last)).succeeded();
+    let mut killed =
+        import("--json").stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs");
+    let half = mail.messages() as u64 / 2;
+    wait_for("half of the mail", || ann()["messages"].as_u64().filter(|stored| *stored > half));
+    killed.kill().expect("a child");
+    killed.wait().expect("a child");
+
+    std::fs::remove_file(&last).expect("the pipe");
+    let incomplete = json(run(&mut import("--json")).failed());
+    assert_eq!(incomplete["accounts"][0]["failed"][0]["reason"], "the data folder has no such file");
+    std::fs::rename(&kept, &last).expect("its file");
+    let rest = json(run(&mut import("--json")).succeeded());
+    assert_eq!(
+        (&rest["accounts"][0]["copied"], &rest["changes"]),
+        (&1.into(), &serde_json::json!([])),
+        "{rest}"
+    );
+    mail.assert_is(&Tree::of_login(&server, "ann@old.test", "ann's password"), "ann");
+    assert_eq!(Tree::of_login(&server, "bob@old.test", "short").messages(), 0);
+
+    assert_eq!((&ann()["name"], &ann()["quota_octets"]), (&"Ann M\u{fc}ller".into(), &(500 << 20).into()));
+    let directory = json(server.cli(&["export", "--directory", "--json"]));
+    let (bob, team) = (&directory["accounts"]["bob@old.test"], &directory["groups"]["team@old.test"]);
+    assert_eq!((&bob["forward"][0], &bob["keep_copy"]), (&"ann@old.test".into(), &false.into()));
+    assert_eq!(
+        (&team["senders"], &team["members"][1]),
+        (&"members".into(), &"someone@elsewhere.test".into())
+    );
+    assert_eq!(directory["aliases"], serde_json::json!({ "info@old.test": ["ann@old.test"] }));
+    assert_eq!(directory["domain_aliases"]["older.test"], "old.test");
+    assert_eq!(directory["domains"]["old.test"]["catch_all"], "bob@old.test");
+    assert_eq!(directory["accounts"]["cid@old.test"]["enabled"], false);
 }
 
 /// Logs in by IMAP and reads all mail.

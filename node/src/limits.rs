@@ -253,6 +253,11 @@ pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 /// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
 pub const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
 
+// --- Backups of hMailServer ---
+
+/// Levels of elements in the XML file. Each level of folders takes two.
+pub const HMAILSERVER_XML_LEVELS: usize = 256;
+
 // --- Deleted mail ---
 
 /// Deleted messages in one page of their list, unless the request names a number.

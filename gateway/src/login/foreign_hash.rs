@@ -1,5 +1,5 @@
 //! Password hashes of other mail servers: bcrypt, SHA-crypt, (salted) SHA and PBKDF2, in the forms of
-//! Dovecot, `crypt(3)` and LDAP. They are only verified; a successful login replaces them.
+//! Dovecot, `crypt(3)`, LDAP and hMailServer. They are only verified; a successful login replaces them.
 
 use std::num::NonZeroU32;
 
@@ -32,6 +32,11 @@ pub(super) enum ForeignHash<'a> {
     Digest {
         algorithm: &'static digest::Algorithm,
         octets: Vec<u8>,
+    },
+    /// SHA-256 of the salt, then the password.
+    HMailServer {
+        salt: Vec<u8>,
+        hash: Vec<u8>,
     },
     Pbkdf2 {
         algorithm: pbkdf2::Algorithm,
@@ -87,6 +92,12 @@ impl<'a> ForeignHash<'a> {
 
     /// Parses the value behind a prefix of Dovecot or LDAP.
     fn of_scheme(scheme: &str, value: &str) -> Option<Self> {
+        if scheme == "HMAILSERVER" {
+            // Six characters of salt, then the hash in hexadecimal digits.
+            let (salt, hash) = value.split_at_checked(6)?;
+            let hash = hexadecimal(hash).filter(|hash| hash.len() == digest::SHA256.output_len())?;
+            return Some(Self::HMailServer { salt: salt.as_bytes().to_vec(), hash });
+        }
         if scheme == "PBKDF2" {
             // `$1$salt$rounds$hash`, the hash of 20 octets in hexadecimal digits.
             let mut parts = value.strip_prefix("$1$")?.split('$');
@@ -146,6 +157,12 @@ impl<'a> ForeignHash<'a> {
                 context.update(salt);
                 is_equal(context.finish().as_ref(), hash)
             }
+            Self::HMailServer { salt, hash } => {
+                let mut context = digest::Context::new(&digest::SHA256);
+                context.update(salt);
+                context.update(password.as_bytes());
+                is_equal(context.finish().as_ref(), hash)
+            }
             Self::Pbkdf2 { algorithm, rounds, salt, hash } => {
                 pbkdf2::verify(*algorithm, *rounds, salt, password.as_bytes(), hash).is_ok()
             }
@@ -167,8 +184,9 @@ fn hexadecimal(text: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::*;
 
-    /// Hashes of `correct horse`, by `doveadm pw` and passlib.
-    const HASHES: [&str; 14] = [
+    /// Hashes of `correct horse`, by `doveadm pw`, passlib and `sha256sum`.
+    const HASHES: [&str; 15] = [
+        "{HMAILSERVER}a1b2c3f53816abfa76785de0abb150c1cf521a712988645480fb144ee17923cfd7c0ff",
         "{BLF-CRYPT}$2y$05$/H9uJurwirdKaIH9KOH0a.o81bjaLymLVRdec6kRdJqubKCtVVsYO",
         "$2y$05$/H9uJurwirdKaIH9KOH0a.o81bjaLymLVRdec6kRdJqubKCtVVsYO",
         "{SHA512-CRYPT}$6$rounds=1000$9pj0s8r2bV2el8j0$RMfJDmrjjPZNkEWXN5Gz9LHTsHi77w.9F5ufWWkXrLKiCqVNpzPU2N0/qbo417b1LJ8qmbYR2SnlgGBjQSPBy0",

@@ -1,8 +1,9 @@
 //! Places from which `sterna import` takes mail. All of them are only read.
 //!
 //! Reading order: `source` (what the import asks of each), `text` (the form in which messages are compared
-//! and stored), then `maildir`, `mbox` and `imap`.
+//! and stored), then `maildir`, `mbox`, `imap` and `hmailserver`.
 
+pub(crate) mod hmailserver;
 pub(crate) mod imap;
 pub(crate) mod maildir;
 pub(crate) mod mbox;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::Address;
+use sterna_storage::types::{Address, DomainName};
 
 use crate::mail_sources::imap::Security;
 use crate::mail_sources::mbox::Quoting;
@@ -42,6 +42,19 @@ pub enum ImportCommand {
         /// The server, and the login there.
         #[command(flatten)]
         server: ImapServerArgs,
+    },
+    /// Copy domains, accounts, aliases, lists and all mail from a backup of hMailServer
+    Hmailserver {
+        /// hMailServerBackup.xml, from the archive of the backup
+        file: PathBuf,
+        /// Folder with the messages: DataBackup of the backup, or a copy of the server's Data
+        data: PathBuf,
+        /// Copy only this domain; can be repeated
+        #[arg(long, value_name = "NAME")]
+        domain: Vec<DomainName>,
+        /// Show what would be created and the number of messages, and change nothing
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Forget what an account has imported, so that the next import copies everything again
     Forget {

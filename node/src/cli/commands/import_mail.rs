@@ -28,6 +28,9 @@ impl ApiCommands {
                 let mut source = ImapSource::connect(server, limit_octets).await?;
                 run(&self.client, &self.output, &mut source, &options(what)).await
             }
+            ImportCommand::Hmailserver { file, data, domain, dry_run } => {
+                self.import_hmailserver((&file, &data), &domain, dry_run).await
+            }
             ImportCommand::Forget { account } => {
                 let path = format!("/accounts/{}/import", percent_encode(account.to_string()));
                 let result = self.client.delete(&path).await?;

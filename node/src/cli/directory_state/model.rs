@@ -142,7 +142,7 @@ pub(super) struct GroupState {
 /// A number of octets, or text such as `5GB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "QuotaText", into = "u64")]
-pub(super) struct Quota(u64);
+pub(super) struct Quota(pub(super) u64);
 
 #[derive(Deserialize)]
 #[serde(untagged)]

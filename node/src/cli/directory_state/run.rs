@@ -20,6 +20,15 @@ use crate::limits::APPLY_REQUESTS;
 /// A request to the API.
 type Request = (Method, String, Value);
 
+/// Results of all steps.
+pub(in crate::cli) struct Applied {
+    /// Each step as JSON, with its error.
+    pub(in crate::cli) shown: Vec<Value>,
+    pub(in crate::cli) failed: usize,
+    /// Which nodes have applied the last change.
+    in_force: Option<Value>,
+}
+
 impl ApiCommands {
     /// Prints the directory as a file.
     pub(in crate::cli) async fn export_directory(&self) -> anyhow::Result<()> {
@@ -36,31 +45,7 @@ impl ApiCommands {
         let found = current(&self.client, Some(&domains(&wanted))).await?;
         let removal = Removal { addresses: arguments.prune, accounts: arguments.prune_accounts };
         let (steps, kept) = plan(&found, &wanted, removal)?;
-        let mut shown = Vec::new();
-        let mut failed = 0;
-        let mut in_force = None;
-        // Steps of one kind do not depend on each other.
-        for steps in steps.chunk_by(|one, next| (one.kind, one.action) == (next.kind, next.action)) {
-            let apply = async |step: &Step| match arguments.dry_run {
-                true => Ok(Value::Null),
-                false => self.take(step).await,
-            };
-            let mut results = stream::iter(steps).map(apply).buffered(APPLY_REQUESTS);
-            for step in steps {
-                let result = results.next().await.unwrap_or(Ok(Value::Null));
-                self.output.say(describe(step))?;
-                let mut json = to_json(step);
-                match result {
-                    Ok(reply) => in_force = reply.get("in_force").cloned().or(in_force),
-                    Err(error) => {
-                        failed += 1;
-                        json["error"] = format!("{error:#}").into();
-                        self.output.warn(format!("{} {}: {error:#}", step.kind.as_str(), step.name))?;
-                    }
-                }
-                shown.push(json);
-            }
-        }
+        let Applied { shown, failed, in_force } = self.take_all(&steps, arguments.dry_run).await?;
         if self.output.json {
             self.output
                 .value(&json!({ "changes": shown, "failed": failed, "dry_run": arguments.dry_run }))?;
@@ -83,6 +68,36 @@ impl ApiCommands {
             0 => Ok(()),
             _ => anyhow::bail!("{failed} changes failed: the same command tries them again"),
         }
+    }
+
+    /// Prints the steps and applies them, unless `dry_run`. One that fails does not stop the others.
+    pub(super) async fn take_all(&self, steps: &[Step], dry_run: bool) -> anyhow::Result<Applied> {
+        let mut shown = Vec::new();
+        let mut failed = 0;
+        let mut in_force = None;
+        // Steps of one kind do not depend on each other.
+        for steps in steps.chunk_by(|one, next| (one.kind, one.action) == (next.kind, next.action)) {
+            let apply = async |step: &Step| match dry_run {
+                true => Ok(Value::Null),
+                false => self.take(step).await,
+            };
+            let mut results = stream::iter(steps).map(apply).buffered(APPLY_REQUESTS);
+            for step in steps {
+                let result = results.next().await.unwrap_or(Ok(Value::Null));
+                self.output.say(describe(step))?;
+                let mut json = to_json(step);
+                match result {
+                    Ok(reply) => in_force = reply.get("in_force").cloned().or(in_force),
+                    Err(error) => {
+                        failed += 1;
+                        json["error"] = format!("{error:#}").into();
+                        self.output.warn(format!("{} {}: {error:#}", step.kind.as_str(), step.name))?;
+                    }
+                }
+                shown.push(json);
+            }
+        }
+        Ok(Applied { shown, failed, in_force })
     }
 
     /// Applies one step. Returns the last response.

@@ -8,5 +8,5 @@ mod pending;
 mod run;
 mod target;
 
-pub(in crate::cli) use run::{ImportOptions, run};
+pub(in crate::cli) use run::{ImportOptions, Totals, copy, run};
 pub(in crate::cli) use target::message_limit;

@@ -46,11 +46,11 @@ struct Amount {
 
 /// Results so far.
 #[derive(Default)]
-struct Totals {
-    copied: u64,
-    existed: u64,
+pub(in crate::cli) struct Totals {
+    pub(in crate::cli) copied: u64,
+    pub(in crate::cli) existed: u64,
     /// Folder, message and reason.
-    failed: Vec<Value>,
+    pub(in crate::cli) failed: Vec<Value>,
 }
 
 struct Import<'a> {
@@ -72,13 +72,42 @@ const COLUMNS: &[Column] = &[
     ("COPIED BEFORE", |item| cell(item, "existed")),
 ];
 
-/// Copies the new messages of all folders.
+/// Copies the new messages of all folders, and prints the totals. Fails if some were not copied.
 pub(in crate::cli) async fn run(
     client: &Client,
     output: &Output,
     source: &mut dyn MailSource,
     options: &ImportOptions,
 ) -> anyhow::Result<()> {
+    let totals = copy(client, output, source, options).await?;
+    if options.dry_run {
+        return Ok(());
+    }
+    output.say(totals.sentence())?;
+    let Totals { copied, existed, failed } = totals;
+    if output.json {
+        output.value(&json!({ "copied": copied, "existed": existed, "failed": failed }))?;
+    }
+    match failed.len() {
+        0 => Ok(()),
+        _ => bail!("some messages were not copied"),
+    }
+}
+
+impl Totals {
+    pub(in crate::cli) fn sentence(&self) -> String {
+        let Self { copied, existed, failed } = self;
+        format!("Messages copied: {copied}; copied before: {existed}; not copied: {}.", failed.len())
+    }
+}
+
+/// Copies the new messages of all folders. A dry run prints them instead.
+pub(in crate::cli) async fn copy(
+    client: &Client,
+    output: &Output,
+    source: &mut dyn MailSource,
+    options: &ImportOptions,
+) -> anyhow::Result<Totals> {
     let target = Target::new(client, &options.account);
     let room = target.limits().await?;
     let folders = choose_folders(source.folders().await?, &target, options).await?;
@@ -95,7 +124,7 @@ pub(in crate::cli) async fn run(
     let amounts = import.survey(&folders).await?;
     import.all_octets = amounts.iter().map(|amount| amount.octets).sum();
     if options.dry_run {
-        return import.print_plan(&folders, &amounts);
+        return import.print_plan(&folders, &amounts).map(|()| Totals::default());
     }
     if let Some(free) = room.free_octets.filter(|free| *free < import.all_octets) {
         let (new, free) = (Octets(import.all_octets), Octets(free));
@@ -108,7 +137,7 @@ pub(in crate::cli) async fn run(
         import.copy_folder(folder, &amount).await?;
     }
     import.bar.finish()?;
-    import.print_totals()
+    Ok(import.totals)
 }
 
 async fn choose_folders(
@@ -302,21 +331,6 @@ impl Import<'_> {
         };
         let rows: Vec<_> = folders.iter().zip(amounts).map(row).collect();
         Ok(self.output.table(&rows, COLUMNS)?)
-    }
-
-    fn print_totals(&self) -> anyhow::Result<()> {
-        let Totals { copied, existed, failed } = &self.totals;
-        self.output.say(format!(
-            "Messages copied: {copied}; copied before: {existed}; not copied: {}.",
-            failed.len()
-        ))?;
-        if self.output.json {
-            self.output.value(&json!({ "copied": copied, "existed": existed, "failed": failed }))?;
-        }
-        match failed.len() {
-            0 => Ok(()),
-            _ => bail!("some messages were not copied"),
-        }
     }
 }
 

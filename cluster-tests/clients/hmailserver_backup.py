@@ -1,0 +1,72 @@
+"""Writes a backup in the format of hMailServer 5, and prints what ann's account must contain after its import.
+
+hmailserver_backup.py FOLDER COUNT
+    writes FOLDER/hMailServerBackup.xml, in UTF-16, and COUNT messages below FOLDER/DataBackup. The output has the form of
+    `mail_tree.py dump`.
+"""
+
+import hashlib
+import json
+import pathlib
+import random
+import sys
+import time
+import uuid
+from xml.etree.ElementTree import Element, SubElement, tostring
+
+root, count = pathlib.Path(sys.argv[1]), int(sys.argv[2])
+random.seed(5321)
+FLAGS = ["\\Seen", "\\Deleted", "\\Flagged", "\\Answered", "\\Draft"]
+
+
+def add(parent, collection, kind, **attributes):
+    found = parent.find(collection)
+    found = SubElement(parent, collection) if found is None else found
+    return SubElement(found, kind, {name: str(value) for name, value in attributes.items()})
+
+
+def add_account(name, **attributes):
+    defaults = {"Active": 1, "MaxAccountSize": 0, "ADActive": 0, "AdminLevel": 0, "ForwardEnabled": 0}
+    return add(domain, "Accounts", "Account", Name=f"{name}@old.test", **defaults | attributes)
+
+
+backup = Element("Backup")
+SubElement(backup, "BackupInformation", Mode="7", Version="5.6.8-B2574")
+domain = add(backup, "Domains", "Domain", Name="old.test", Active=1, Postmaster="bob@old.test", MaxSize=0)
+add(domain, "DomainAliases", "DomainAlias", Name="older.test")
+salted = "a1b2c3" + hashlib.sha256(b"a1b2c3ann's password").hexdigest()
+ann = add_account("ann", PersonFirstName="Ann", PersonLastName="M\u00fcller", Password=salted, PasswordEncryption=3,
+                  MaxAccountSize=500)
+add(ann, "Rules", "Rule", Name="Sort", Active=1)
+add_account("bob", Password="short", PasswordEncryption=0, ForwardEnabled=1, ForwardAddress="ann@old.test",
+            ForwardKeepOriginal=0)
+add_account("cid", Password=hashlib.md5(b"old").hexdigest(), PasswordEncryption=2, Active=0)
+add(domain, "Aliases", "Alias", Name="info@old.test", Value="ann@old.test", Active=1)
+add(domain, "Aliases", "Alias", Name="former@old.test", Value="ann@old.test", Active=0)
+team = add(domain, "DistributionLists", "DistributionList", Name="team@old.test", Active=1, RequiresAuth=0, ListMode=1)
+for member in ("ann@old.test", "someone@elsewhere.test"):
+    add(team, "DistributionListRecipients", "Recipient", Name=member)
+
+inbox = add(ann, "Folders", "Folder", Name="INBOX", Subscribed=1)
+folders = {"INBOX": inbox, "INBOX/Gr&APwA3w-e": add(inbox, "Folders", "Folder", Name="Gr&APwA3w-e", Subscribed=1),
+           "Sent": add(ann, "Folders", "Folder", Name="Sent Items", Subscribed=1),
+           "R&-D": add(ann, "Folders", "Folder", Name="R&-D", Subscribed=0)}
+expected = {name: [] for name in folders}
+for number in range(count):
+    # The server is two hours east of Greenwich.
+    arrived = 1_600_000_000 + 1000 * number
+    local = time.gmtime(arrived + 7200)
+    text = (time.strftime("Received: by old.test; %a, %d %b %Y %H:%M:%S +0200\r\n", local)
+            + f"Subject: {number}\r\n\r\n" + f"{random.random()}\r\n" * random.randrange(200)).encode()
+    guid = str(uuid.UUID(int=random.getrandbits(128))).upper()
+    path = root / "DataBackup/OLD.test/Ann" / guid[:2] / f"{{{guid}}}.eml"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(text)
+    name, flags = random.choice(list(folders)), random.randrange(128)
+    add(folders[name], "Messages", "Message", CreateTime=time.strftime("%Y-%m-%d %H:%M:%S", local), Filename=path.name,
+        State=2, Size=len(text), Flags=flags, ID=number, UID=number + 1)
+    names = sorted(flag for bit, flag in enumerate(FLAGS) if flags >> bit & 1)
+    expected[name].append([hashlib.sha256(text).hexdigest(), names, list(time.localtime(arrived)[:6])])
+
+(root / "hMailServerBackup.xml").write_text(tostring(backup, encoding="unicode").replace("><", ">\r\n<"), encoding="utf-16")
+print(json.dumps({"folders": expected, "subscribed": ["INBOX", "INBOX/Gr&APwA3w-e", "Sent"]}))

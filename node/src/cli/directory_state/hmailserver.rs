@@ -1,0 +1,133 @@
+//! Adds the domains, accounts, aliases and lists in a backup of hMailServer to the directory. What the backup says
+//! replaces what an earlier import has set; nothing is deleted, and no password changes.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::str::FromStr;
+
+use sterna_gateway::login::password::{HashCost, PasswordPool, is_usable_hash};
+use sterna_storage::directory::GroupSenders;
+use sterna_storage::types::DomainName;
+
+use super::current::current;
+use super::model::{DirectoryState, GroupState, Quota};
+use super::plan::{Removal, plan};
+use super::run::Applied;
+use crate::cli::api_commands::ApiCommands;
+use crate::http::types::TypedAddress;
+use crate::mail_sources::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
+
+impl ApiCommands {
+    /// Changes the directory, and warns of what is left out.
+    pub(in crate::cli) async fn add_hmailserver(
+        &self,
+        backup: &Backup,
+        dry_run: bool,
+    ) -> anyhow::Result<Applied> {
+        let names: BTreeSet<_> =
+            backup.domains.iter().filter_map(|domain| domain.name.parse().ok()).collect();
+        let found = current(&self.client, Some(&names)).await?;
+        let passwords = PasswordPool::new(HashCost::default(), 1)?;
+        let mut merge = Merge { state: found.clone(), passwords, warnings: Vec::new() };
+        for domain in &backup.domains {
+            merge.domain(domain).await?;
+        }
+        for (count, what) in
+            [(backup.public_folders, "public folders"), (backup.rules, "rules of the server")]
+        {
+            if count > 0 {
+                merge.warnings.push(format!("not imported: {what} ({count})"));
+            }
+        }
+        merge.warnings.iter().try_for_each(|warning| self.output.warn(warning))?;
+        let (steps, _) = plan(&found, &merge.state, Removal::default())?;
+        self.take_all(&steps, dry_run).await
+    }
+}
+
+/// The directory while the backup is added to it.
+struct Merge {
+    state: DirectoryState,
+    passwords: PasswordPool,
+    warnings: Vec<String>,
+}
+
+impl Merge {
+    /// Parses a name or address, and warns if it is invalid.
+    fn valid<T: FromStr<Err: Display>>(&mut self, text: &str) -> Option<T> {
+        text.parse().map_err(|error| self.warnings.push(format!("not imported: {text:?}: {error}"))).ok()
+    }
+
+    async fn domain(&mut self, domain: &Domain) -> anyhow::Result<()> {
+        let Some(name) = self.valid::<DomainName>(&domain.name) else { return Ok(()) };
+        let catch_all = domain.catch_all.as_ref().and_then(|address| self.valid(address));
+        let state = self.state.domains.entry(name.clone()).or_default();
+        (state.enabled, state.quota_octets) = (domain.is_active, domain.quota_octets.map(Quota));
+        state.catch_all = catch_all.or(state.catch_all.take());
+        for alias in &domain.names {
+            if let Some(alias) = self.valid(alias) {
+                self.state.domain_aliases.insert(alias, name.clone());
+            }
+        }
+        for account in &domain.accounts {
+            self.account(account).await?;
+        }
+        for (address, target) in &domain.aliases {
+            if let (Some(address), Some(target)) = (self.valid(address), self.valid(target)) {
+                self.state.aliases.entry(address).or_default().insert(target);
+            }
+        }
+        // Lists of hMailServer have no owners.
+        let owner =
+            domain.accounts.iter().find(|account| account.is_administrator).or(domain.accounts.first());
+        let owner = owner.map_or_else(|| format!("postmaster@{name}"), |account| account.address.clone());
+        for list in domain.lists.iter().filter(|list| list.is_active) {
+            self.list(list, &owner);
+        }
+        Ok(())
+    }
+
+    async fn account(&mut self, account: &Account) -> anyhow::Result<()> {
+        let Some(address) = self.valid::<TypedAddress>(&account.address) else { return Ok(()) };
+        let mut password_hash = None;
+        if !self.state.accounts.contains_key(&address) {
+            let mut warn = |text: &str| self.warnings.push(format!("{address} has no password: {text}"));
+            match &account.password {
+                Password::Plain(text) => password_hash = Some(self.passwords.hash(text.expose()).await?),
+                Password::Hash(hash) if is_usable_hash(hash.expose()) => password_hash = Some(hash.clone()),
+                Password::Hash(_) => warn("its hash is of an unknown kind: set a new one"),
+                Password::Unusable(reason) => warn(reason),
+            }
+        }
+        if !account.left_out.is_empty() {
+            self.warnings.push(format!("{address}: not imported: {}", account.left_out.join(", ")));
+        }
+        let forward =
+            account.forward.as_ref().and_then(|(to, keep_copy)| Some((self.valid(to)?, *keep_copy)));
+        let state = self.state.accounts.entry(address).or_default();
+        state.name.clone_from(&account.name);
+        (state.enabled, state.quota_octets) = (account.is_active, account.quota_octets.map(Quota));
+        state.password_hash = password_hash.map(|hash| hash.expose().clone());
+        if let Some((to, keep_copy)) = forward {
+            (state.forward, state.keep_copy) = (BTreeSet::from([to]), keep_copy);
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, list: &List, owner: &str) {
+        let (Some(address), Some(owner)) = (self.valid(&list.address), self.valid(owner)) else { return };
+        let members: Vec<TypedAddress> =
+            list.members.iter().filter_map(|member| self.valid(member)).collect();
+        let (senders, named) = match &list.senders {
+            ListSenders::Anyone => (GroupSenders::Anyone, None),
+            ListSenders::Members => (GroupSenders::Members, None),
+            ListSenders::Domain => (GroupSenders::Domain, None),
+            ListSenders::Only(sender) => (GroupSenders::Named, self.valid::<TypedAddress>(sender)),
+        };
+        let new = GroupState { owners: BTreeSet::from([owner]), ..GroupState::default() };
+        let state = self.state.groups.entry(address).or_insert(new);
+        state.senders = Some(senders);
+        state.named_senders.extend(named);
+        state.members.extend(members);
+    }
+}

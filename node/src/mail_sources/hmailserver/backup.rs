@@ -1,0 +1,87 @@
+//! What a backup of hMailServer says. Names and addresses are unchecked text.
+
+use sterna_storage::types::Secret;
+
+/// All that is imported, and the numbers of things that are not.
+#[derive(Debug, Default)]
+pub(crate) struct Backup {
+    pub(crate) domains: Vec<Domain>,
+    pub(crate) public_folders: usize,
+    /// Rules of the whole server.
+    pub(crate) rules: usize,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Domain {
+    pub(crate) name: String,
+    pub(crate) is_active: bool,
+    pub(crate) catch_all: Option<String>,
+    pub(crate) quota_octets: Option<u64>,
+    /// Its domain aliases.
+    pub(crate) names: Vec<String>,
+    pub(crate) accounts: Vec<Account>,
+    /// Address and target of each active alias.
+    pub(crate) aliases: Vec<(String, String)>,
+    pub(crate) lists: Vec<List>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Account {
+    pub(crate) address: String,
+    pub(crate) name: String,
+    pub(crate) is_active: bool,
+    pub(crate) is_administrator: bool,
+    pub(crate) password: Password,
+    pub(crate) quota_octets: Option<u64>,
+    /// The address, and whether a copy stays.
+    pub(crate) forward: Option<(String, bool)>,
+    pub(crate) folders: Vec<Folder>,
+    /// What it has that is not imported, such as `rules`.
+    pub(crate) left_out: Vec<&'static str>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Password {
+    Plain(Secret<String>),
+    /// In a form that logins can verify.
+    Hash(Secret<String>),
+    /// With the reason.
+    Unusable(&'static str),
+}
+
+/// A distribution list.
+#[derive(Debug)]
+pub(crate) struct List {
+    pub(crate) address: String,
+    pub(crate) is_active: bool,
+    pub(crate) senders: ListSenders,
+    pub(crate) members: Vec<String>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ListSenders {
+    Anyone,
+    Members,
+    Domain,
+    Only(String),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Folder {
+    /// Decoded names, outermost first.
+    pub(crate) levels: Vec<String>,
+    pub(crate) is_subscribed: bool,
+    /// In the order of their UIDs.
+    pub(crate) messages: Vec<Message>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Message {
+    /// Without a folder: `{GUID}.eml`.
+    pub(crate) file_name: String,
+    pub(crate) uid: u64,
+    /// One bit each: seen, deleted, flagged, answered, draft, and some that IMAP does not have.
+    pub(crate) flags: u64,
+    /// When it arrived, as `2027-01-31 14:00:00` in the server's time zone.
+    pub(crate) created: String,
+}

@@ -1,0 +1,319 @@
+//! Reads `hMailServerBackup.xml`. Each object is an element with attributes, inside one for the collection; unknown ones
+//! are ignored.
+
+use std::collections::HashMap;
+use std::io::BufRead;
+
+use anyhow::{Context as _, bail};
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, XmlVersion};
+use sterna_storage::types::Secret;
+
+use super::backup::{Account, Backup, Domain, Folder, List, ListSenders, Message, Password};
+use crate::imap::codec::mailbox_name::{NameEncoding, decode};
+use crate::limits;
+
+/// Reads the file, which must be UTF-8 by now.
+pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
+    if input.fill_buf()?.starts_with(b"7z\xbc\xaf") {
+        bail!("it is a 7-Zip archive: unpack it with `7z x`, and name hMailServerBackup.xml");
+    }
+    let (mut reader, mut buffer, mut parser) = (Reader::from_reader(input), Vec::new(), Parser::default());
+    loop {
+        buffer.clear();
+        let event = reader.read_event_into(&mut buffer);
+        match event.with_context(|| {
+            format!("it is not XML in UTF-8 or UTF-16, near octet {}", reader.buffer_position())
+        })? {
+            Event::Start(element) => parser.begin(&element)?,
+            Event::Empty(element) => {
+                parser.begin(&element)?;
+                parser.end();
+            }
+            Event::End(_) => parser.end(),
+            Event::Eof => return parser.finish(),
+            _ => {}
+        }
+    }
+}
+
+/// The attributes of an element.
+struct Attributes(HashMap<String, String>);
+
+impl Attributes {
+    fn of(element: &BytesStart<'_>) -> anyhow::Result<Self> {
+        let mut all = HashMap::new();
+        for attribute in element.attributes().with_checks(false) {
+            let attribute = attribute?;
+            // Some versions do not escape every `&`.
+            let value =
+                attribute.normalized_value(XmlVersion::Implicit1_0).unwrap_or(attribute.value.clone());
+            all.insert(attribute.key.0.to_owned(), value.into_owned());
+        }
+        Ok(Self(all))
+    }
+
+    fn text(&self, name: &str) -> String {
+        self.0.get(name).cloned().unwrap_or_default()
+    }
+
+    fn number(&self, name: &str) -> u64 {
+        self.0.get(name).and_then(|text| text.parse().ok()).unwrap_or(0)
+    }
+
+    fn is_set(&self, name: &str) -> bool {
+        self.number(name) > 0
+    }
+
+    /// Returns a size in megabytes as octets; `None` for 0, which means no limit.
+    fn quota(&self, name: &str) -> Option<u64> {
+        Some(self.number(name).saturating_mul(1 << 20)).filter(|octets| *octets > 0)
+    }
+}
+
+/// What an open element is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Open {
+    Domain,
+    Account,
+    /// With its index in the account.
+    Folder(usize),
+    List,
+    Other,
+}
+
+#[derive(Default)]
+struct Parser {
+    backup: Backup,
+    open: Vec<Open>,
+    has_root: bool,
+}
+
+impl Parser {
+    fn begin(&mut self, element: &BytesStart<'_>) -> anyhow::Result<()> {
+        let name = element.name().0;
+        if self.open.is_empty() && name != "Backup" {
+            bail!("it is no backup of hMailServer: its first element is {name}, not Backup");
+        }
+        if self.open.len() >= limits::HMAILSERVER_XML_LEVELS {
+            bail!("its elements are nested more than {} levels deep", limits::HMAILSERVER_XML_LEVELS);
+        }
+        self.has_root = true;
+        let attributes = Attributes::of(element)?;
+        // Some collections have the name of an object, but none has attributes.
+        let open = if attributes.0.is_empty() { Open::Other } else { self.add(name, &attributes) };
+        self.open.push(open);
+        Ok(())
+    }
+
+    fn end(&mut self) {
+        self.open.pop();
+    }
+
+    /// Adds an object to the innermost one that is open.
+    fn add(&mut self, name: &str, attributes: &Attributes) -> Open {
+        let within = self.open.iter().rev().copied().find(|open| *open != Open::Other);
+        let backup = &mut self.backup;
+        let Some((within, domain)) = within.zip(backup.domains.last_mut()) else {
+            match name {
+                "Domain" => {
+                    backup.domains.push(domain(attributes));
+                    return Open::Domain;
+                }
+                "Folder" => backup.public_folders += 1,
+                "Rule" => backup.rules += 1,
+                _ => {}
+            }
+            return Open::Other;
+        };
+        match (within, name) {
+            (Open::Domain, "Account") => {
+                domain.accounts.push(account(attributes));
+                return Open::Account;
+            }
+            (Open::Domain, "DistributionList") => {
+                domain.lists.push(list(attributes));
+                return Open::List;
+            }
+            (Open::Domain, "DomainAlias") => domain.names.push(attributes.text("Name")),
+            (Open::Domain, "Alias") if attributes.is_set("Active") => {
+                domain.aliases.push((attributes.text("Name"), attributes.text("Value")));
+            }
+            (Open::List, "Recipient") => {
+                domain
+                    .lists
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|list| list.members.push(attributes.text("Name")));
+            }
+            (Open::Account | Open::Folder(_), _) => {
+                let account = domain.accounts.last_mut().expect("an account is open");
+                return add_to_account(account, within, name, attributes);
+            }
+            _ => {}
+        }
+        Open::Other
+    }
+
+    fn finish(mut self) -> anyhow::Result<Backup> {
+        if !self.has_root {
+            bail!("it is no backup of hMailServer: it has no XML element");
+        }
+        if !self.open.is_empty() {
+            bail!("the file is incomplete: copy it again");
+        }
+        let accounts = self.backup.domains.iter_mut().flat_map(|domain| &mut domain.accounts);
+        for folder in accounts.flat_map(|account| &mut account.folders) {
+            folder.messages.sort_by_key(|message| message.uid);
+        }
+        Ok(self.backup)
+    }
+}
+
+fn add_to_account(account: &mut Account, within: Open, name: &str, attributes: &Attributes) -> Open {
+    let mut leave_out = |what| {
+        if !account.left_out.contains(&what) {
+            account.left_out.push(what);
+        }
+    };
+    match (within, name) {
+        (_, "Folder") => {
+            let mut levels = match within {
+                Open::Folder(parent) => account.folders[parent].levels.clone(),
+                _ => Vec::new(),
+            };
+            let name = attributes.text("Name");
+            levels.push(decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name));
+            let is_subscribed = attributes.is_set("Subscribed");
+            account.folders.push(Folder { levels, is_subscribed, messages: Vec::new() });
+            return Open::Folder(account.folders.len() - 1);
+        }
+        (Open::Folder(folder), "Message") => {
+            // Old versions store whole paths.
+            let path = attributes.text("Filename");
+            account.folders[folder].messages.push(Message {
+                file_name: path.rsplit(['\\', '/']).next().unwrap_or_default().to_owned(),
+                uid: attributes.number("UID"),
+                flags: attributes.number("Flags"),
+                created: attributes.text("CreateTime"),
+            });
+        }
+        (_, "Rule") => leave_out("rules"),
+        (_, "FetchAccount") => leave_out("external accounts"),
+        _ => {}
+    }
+    Open::Other
+}
+
+fn domain(attributes: &Attributes) -> Domain {
+    Domain {
+        name: attributes.text("Name"),
+        is_active: attributes.is_set("Active"),
+        catch_all: Some(attributes.text("Postmaster")).filter(|address| !address.is_empty()),
+        quota_octets: attributes.quota("MaxSize"),
+        ..Domain::default()
+    }
+}
+
+fn account(attributes: &Attributes) -> Account {
+    let forward = (attributes.text("ForwardAddress"), attributes.is_set("ForwardKeepOriginal"));
+    let settings =
+        [("VacationMessageOn", "absence note"), ("EnableSignature", "signature"), ("AdminLevel", "role")];
+    Account {
+        address: attributes.text("Name"),
+        name: [attributes.text("PersonFirstName"), attributes.text("PersonLastName")]
+            .join(" ")
+            .trim()
+            .to_owned(),
+        is_active: attributes.is_set("Active"),
+        is_administrator: attributes.is_set("AdminLevel"),
+        password: password(attributes),
+        quota_octets: attributes.quota("MaxAccountSize"),
+        forward: attributes.is_set("ForwardEnabled").then_some(forward),
+        folders: Vec::new(),
+        left_out: settings
+            .into_iter()
+            .filter(|(name, _)| attributes.is_set(name))
+            .map(|(_, what)| what)
+            .collect(),
+    }
+}
+
+fn password(attributes: &Attributes) -> Password {
+    let text = attributes.text("Password");
+    match attributes.number("PasswordEncryption") {
+        _ if attributes.is_set("ADActive") => {
+            Password::Unusable("it logs in by Active Directory: set up LDAP")
+        }
+        _ if text.is_empty() => Password::Unusable("it had none"),
+        0 => Password::Plain(Secret::new(text)),
+        1 => Password::Unusable("it is stored with Blowfish: set a new one"),
+        2 => Password::Unusable("it is stored with MD5: set a new one"),
+        3 => Password::Hash(Secret::new(format!("{{HMAILSERVER}}{text}"))),
+        _ => Password::Hash(Secret::new(text)),
+    }
+}
+
+fn list(attributes: &Attributes) -> List {
+    let senders = match attributes.number("ListMode") {
+        0 if !attributes.is_set("RequiresAuth") => ListSenders::Anyone,
+        1 => ListSenders::Members,
+        2 => ListSenders::Only(attributes.text("RequiresAuthAddress")),
+        _ => ListSenders::Domain,
+    };
+    List {
+        address: attributes.text("Name"),
+        is_active: attributes.is_set("Active"),
+        senders,
+        members: Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = r#"<Backup><BackupInformation Mode="7" />
+        <Domains><Domain Name="a.example" Active="1" Postmaster="" MaxSize="2">
+        <Accounts><Account Name="ann@a.example" Active="1" Password="x" PasswordEncryption="2" VacationMessage="R&D">
+        <Rules><Rule Name="one" /><Rule Name="two" /></Rules>
+        <Folders><Folder Name="INBOX" Subscribed="1">
+        <Folders><Folder Name="Entw&amp;APw-rfe" Subscribed="0" /></Folders>
+        <Messages><Message Filename="{B}.eml" UID="9" /><Message Filename="C:\Data\{A}.eml" UID="3" /></Messages>
+        </Folder></Folders></Account></Accounts>
+        <DistributionLists><DistributionList Name="all@a.example" Active="1" ListMode="0" RequiresAuth="1">
+        <DistributionList><Recipient Name="ann@a.example" /></DistributionList></DistributionList></DistributionLists>
+        </Domain></Domains><PublicFolders><Folder Name="All" /></PublicFolders></Backup>"#;
+
+    #[test]
+    fn objects_belong_to_their_elements() {
+        let backup = read(FILE.as_bytes()).expect("valid");
+        let ([domain], 1) = (&backup.domains[..], backup.public_folders) else { panic!("{backup:?}") };
+        assert_eq!((&domain.catch_all, domain.quota_octets), (&None, Some(2 << 20)));
+        let ([list], [ann]) = (&domain.lists[..], &domain.accounts[..]) else { panic!("{domain:?}") };
+        assert_eq!(
+            (&list.senders, &list.members[..]),
+            (&ListSenders::Domain, &["ann@a.example".to_owned()][..])
+        );
+        assert!(matches!(ann.password, Password::Unusable(_)) && ann.left_out == ["rules"], "{ann:?}");
+        assert_eq!(ann.folders[1].levels, ["INBOX", "Entw\u{fc}rfe"]);
+        let files: Vec<_> = ann.folders[0].messages.iter().map(|message| &message.file_name).collect();
+        assert_eq!(files, ["{A}.eml", "{B}.eml"]);
+    }
+
+    #[test]
+    fn other_files_are_refused_with_their_cause() {
+        let deep = format!("<Backup>{}", "<a>".repeat(limits::HMAILSERVER_XML_LEVELS));
+        for (file, cause) in [
+            (&b"7z\xbc\xaf\x27\x1c"[..], "7-Zip"),
+            (b"", "no XML element"),
+            (b"<html></html>", "not Backup"),
+            (b"<Backup><Domains>", "incomplete"),
+            (b"<Backup><Domain Name=\"m\xfcller.example\"/></Backup>", "UTF-8"),
+            (deep.as_bytes(), "nested"),
+        ] {
+            let error = format!("{:#}", read(file).expect_err(cause));
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}
