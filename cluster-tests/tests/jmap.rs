@@ -70,3 +70,14 @@ fn jmap_and_imap_see_same_account() {
     script.args([https.to_string(), server.port(Service::Imaps).to_string()]).arg(server.authority());
     run(script.args([&address("ann"), PASSWORD])).succeeded();
 }
+
+#[test]
+fn websocket_carries_requests_files_and_push() {
+    if !python_finds("websockets") {
+        return print_uncaptured("skipped: the Python package websockets is not installed");
+    }
+    let (server, https) = start();
+    let mut script = python("jmap_websocket.py");
+    script.args([https.to_string(), server.port(Service::Mx).to_string()]).arg(server.authority());
+    run(script.args([&address("ann"), PASSWORD])).succeeded();
+}

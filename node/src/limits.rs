@@ -306,6 +306,12 @@ pub const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
 /// Mailboxes of an account that an event stream watches. Changes of others are reported after the check interval.
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
+/// WebSockets of an account on a node.
+pub const JMAP_SOCKETS: usize = 32;
+/// Maximum message of a client on a WebSocket, in octets. Less than by HTTP: it is received outside the node's budget.
+pub const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
+/// Maximum pieces of a file that `Blob/upload` puts together (`maxDataSources`).
+pub const JMAP_DATA_SOURCES: usize = 64;
 /// Maximum levels of files within files: attachments of attached messages.
 pub const JMAP_BLOB_LEVELS: usize = 8;
 

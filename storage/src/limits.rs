@@ -105,6 +105,9 @@ pub const SINGLE_COMMIT_OCTETS: usize = 4_000_000;
 pub const IMPORT_LOOKUPS: usize = 1_000;
 /// Maximum messages that COPY copies in one transaction.
 pub const SINGLE_COMMIT_MESSAGES: usize = 2_000;
+/// Octets that an account may upload in a day, for attachments and the like. They count in no quota until a message
+/// contains them.
+pub const UPLOAD_OCTETS_PER_DAY: u64 = if cfg!(test) { 1000 } else { 4 << 30 };
 /// Maximum length of the reason of a legal hold, in octets.
 pub const HOLD_REASON_OCTETS: usize = 500;
 /// Maximum messages in one step of a larger COPY, or of a MOVE. Their summaries are in memory.

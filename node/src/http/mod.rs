@@ -30,6 +30,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 pub mod types;
+mod upgrade;
 mod write_timeout;
 
 pub(crate) use audit::Client;
@@ -37,3 +38,4 @@ pub(crate) use router::public_routes;
 pub(crate) use server::serve_routes;
 pub use server::{EarlyApi, handler, monitoring_handler};
 pub use state::{ApiState, RegionState};
+pub(crate) use upgrade::Upgrade;

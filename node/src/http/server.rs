@@ -13,6 +13,7 @@ use sterna_storage::types::Secret;
 use super::audit::Client;
 use super::router::{monitoring, region_router, router};
 use super::state::{ApiState, RegionState};
+use super::upgrade::Upgrade;
 use super::write_timeout::WriteTimeout;
 use crate::limits;
 use crate::metrics::MetricsExporter;
@@ -73,12 +74,13 @@ pub(crate) fn serve_routes(
 async fn converse(connection: Connection, router: Router, drain: Drain) {
     let eviction = connection.eviction().cloned().unwrap_or_default();
     let client = Client { peer: connection.peer, eviction: eviction.clone() };
-    let service = TowerToHyperService::new(router.layer(Extension(client)));
+    let upgrade = Upgrade::default();
+    let service = TowerToHyperService::new(router.layer((Extension(client), Extension(upgrade.clone()))));
     let mut builder = hyper::server::conn::http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(limits::ADMIN_HEADER_TIMEOUT);
     builder.max_buf_size(limits::ADMIN_HEADER_OCTETS);
     let conversation = builder.serve_connection(TokioIo::new(WriteTimeout::new(connection.stream)), service);
-    let mut conversation = std::pin::pin!(conversation);
+    let mut conversation = std::pin::pin!(conversation.with_upgrades());
     let result = tokio::select! {
         result = conversation.as_mut() => result,
         () = eviction.evicted() => return,
@@ -87,7 +89,8 @@ async fn converse(connection: Connection, router: Router, drain: Drain) {
             conversation.await
         }
     };
-    if let Err(error) = result {
-        tracing::debug!(peer = %connection.peer, %error, "HTTP connection failed");
+    match result {
+        Ok(()) => upgrade.run().await,
+        Err(error) => tracing::debug!(peer = %connection.peer, %error, "HTTP connection failed"),
     }
 }

@@ -26,13 +26,23 @@ pub(super) struct RequestError {
 }
 
 impl RequestError {
-    fn new(kind: &'static str, detail: impl Into<String>) -> Self {
+    pub(super) fn new(kind: &'static str, detail: impl Into<String>) -> Self {
         Self { kind, detail: detail.into(), limit: None }
     }
 
     /// The request exceeds a limit that the session object names.
     pub(super) fn limit(name: &'static str) -> Self {
         Self { limit: Some(name), ..Self::new("limit", format!("the request exceeds {name}")) }
+    }
+
+    /// Returns its problem details (RFC 7807).
+    pub(super) fn into_value(self) -> Value {
+        let kind = format!("urn:ietf:params:jmap:error:{}", self.kind);
+        let mut problem = json!({"type": kind, "status": 400, "detail": self.detail});
+        if let Some(limit) = self.limit {
+            problem["limit"] = limit.into();
+        }
+        problem
     }
 }
 
@@ -47,8 +57,10 @@ pub(super) struct RequestObject {
 impl RequestObject {
     /// Parses a request. Nesting is limited to 128 levels.
     pub(super) fn parse(body: &[u8]) -> Result<Self, RequestError> {
-        let value: Value =
-            serde_json::from_slice(body).map_err(|error| RequestError::new("notJSON", error.to_string()))?;
+        Self::from_value(parse_json(body)?)
+    }
+
+    pub(super) fn from_value(value: Value) -> Result<Self, RequestError> {
         let request: Self = serde_json::from_value(value)
             .map_err(|error| RequestError::new("notRequest", error.to_string()))?;
         if let Some(unknown) = request.using.iter().find(|name| !capabilities::ALL.contains(&name.as_str())) {
@@ -59,6 +71,10 @@ impl RequestObject {
             false => Ok(request),
         }
     }
+}
+
+pub(super) fn parse_json(text: &[u8]) -> Result<Value, RequestError> {
+    serde_json::from_slice(text).map_err(|error| RequestError::new("notJSON", error.to_string()))
 }
 
 /// Runs the calls one after the other, and returns the response object.

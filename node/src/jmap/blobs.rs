@@ -6,6 +6,7 @@
 //! | upload | `U`, mailbox and UID under which the store retains it |
 //! | part of a message | that of the message, `_` and the part's number, repeatedly for attached messages |
 
+use std::collections::HashMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -15,8 +16,9 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway::message::transfer_encoding::{Decoder, decode_part};
 use sterna_gateway::message::{Part, Summary, offload};
 use sterna_gateway::net::Reservation;
-use sterna_storage::mailstore::{MessageMetadata, MessageReader};
-use sterna_storage::types::{AccountId, MailboxId, Uid};
+use sterna_storage::bodies::BodyWriter;
+use sterna_storage::mailstore::{MailStore, MailboxName, MessageMetadata, MessageReader, NewMessage};
+use sterna_storage::types::{AccountId, Flags, MailboxId, Timestamp, Uid};
 use sterna_storage::{Error, Result};
 
 use super::emails::EmailFinder;
@@ -47,7 +49,7 @@ impl BlobId {
         Self { source: BlobSource::Message(id), parts: Vec::new() }
     }
 
-    pub(super) fn upload(mailbox: MailboxId, uid: Uid) -> Self {
+    fn upload(mailbox: MailboxId, uid: Uid) -> Self {
         Self { source: BlobSource::Upload(mailbox, uid), parts: Vec::new() }
     }
 
@@ -98,9 +100,36 @@ pub(super) enum Blob {
 pub(super) struct BlobReader<'c> {
     pub(super) context: &'c ImapContext,
     pub(super) account: AccountId,
+    /// Identifiers of what the request has created, by creation id.
+    pub(super) created: &'c HashMap<String, String>,
+}
+
+/// Stores what was written as an upload of the account.
+pub(super) async fn store_upload(
+    store: &MailStore,
+    account: AccountId,
+    writer: BodyWriter,
+) -> Result<BlobId> {
+    let file = NewMessage {
+        body: writer.finish().await?.into(),
+        local_header: Bytes::new(),
+        summary: Bytes::new(),
+        flags: Flags::default(),
+        internal_date: Timestamp::now(),
+    };
+    let inbox = store.mailbox(account, &MailboxName::inbox()).await?.id;
+    Ok(BlobId::upload(inbox, store.retain(account, inbox, file).await?))
 }
 
 impl BlobReader<'_> {
+    /// Parses an identifier, or `#` and a creation id (RFC 9404 §4.1).
+    pub(super) fn id(&self, text: &str) -> Option<BlobId> {
+        match text.strip_prefix('#') {
+            Some(created) => self.created.get(created)?.parse().ok(),
+            None => text.parse().ok(),
+        }
+    }
+
     /// Opens a file; `None` if it does not exist.
     pub(super) async fn open(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
         let Some(record) = self.record(id).await? else { return Ok(None) };

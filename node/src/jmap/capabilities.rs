@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use sterna_storage::limits::MAILBOX_NAME_LEVELS;
 
+use super::blob_methods::{DIGESTS, TYPE_NAMES};
 use super::email_sort::{COLLATIONS, SORT_OPTIONS};
 use crate::limits;
 
@@ -11,15 +12,17 @@ const MAIL: &str = "urn:ietf:params:jmap:mail";
 const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
 const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
 const QUOTA: &str = "urn:ietf:params:jmap:quota";
+const BLOB: &str = "urn:ietf:params:jmap:blob";
+const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 
 /// Capabilities that clients can name in `using`.
-pub(super) const ALL: [&str; 5] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA];
+pub(super) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
 
 /// Longest name of a mailbox, in octets. One at a lower level can be shorter.
 const MAILBOX_NAME_OCTETS: usize = 255;
 
-/// Returns the capabilities of the server.
-pub(super) fn server(message_octets: u64) -> Value {
+/// Returns the capabilities of the server. `base` is the beginning of its addresses.
+pub(super) fn server(message_octets: u64, base: &str) -> Value {
     json!({
         CORE: {
             "maxSizeUpload": message_octets,
@@ -35,6 +38,8 @@ pub(super) fn server(message_octets: u64) -> Value {
         SUBMISSION: {},
         VACATION: {},
         QUOTA: {},
+        BLOB: {},
+        WEBSOCKET: {"url": format!("{}/jmap/ws", base.replacen("http", "ws", 1)), "supportsPush": true},
     })
 }
 
@@ -54,14 +59,20 @@ pub(super) fn account(message_octets: u64) -> Value {
         SUBMISSION: {"maxDelayedSend": 0, "submissionExtensions": {"DSN": [], "REQUIRETLS": []}},
         VACATION: {},
         QUOTA: {},
+        BLOB: {
+            "maxSizeBlobSet": message_octets,
+            "maxDataSources": limits::JMAP_DATA_SOURCES,
+            "supportedTypeNames": TYPE_NAMES,
+            "supportedDigestAlgorithms": DIGESTS.map(|(name, _)| name),
+        },
     })
 }
 
 /// Returns the account that a client uses first for each capability.
 pub(super) fn primary_accounts(account: &str) -> Value {
-    // The core has no accounts of its own.
+    // These have no accounts of their own.
     ALL.iter()
-        .filter(|name| **name != CORE)
+        .filter(|name| ![CORE, WEBSOCKET].contains(name))
         .map(|name| ((*name).to_owned(), account.into()))
         .collect::<serde_json::Map<_, _>>()
         .into()

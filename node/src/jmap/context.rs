@@ -27,6 +27,7 @@ pub struct JmapContext {
     pub(super) lists: MessageLists,
     requests: AccountPermits,
     uploads: AccountPermits,
+    sockets: AccountPermits,
 }
 
 impl JmapContext {
@@ -44,6 +45,7 @@ impl JmapContext {
             lists: MessageLists::default(),
             requests: AccountPermits::new(limits::JMAP_CONCURRENT_REQUESTS),
             uploads: AccountPermits::new(limits::JMAP_CONCURRENT_UPLOADS),
+            sockets: AccountPermits::new(limits::JMAP_SOCKETS),
         }
     }
 
@@ -55,6 +57,11 @@ impl JmapContext {
     /// Waits until the account may upload another file.
     pub(super) async fn upload_permit(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
         self.uploads.acquire(account).await
+    }
+
+    /// Returns the permit for another WebSocket of the account; `None` if it has too many.
+    pub(super) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
+        self.sockets.of(account).try_acquire_owned().ok()
     }
 
     /// Maximum size of a message, and of an upload, in octets.
@@ -74,19 +81,18 @@ impl AccountPermits {
         Self { accounts: Mutex::default(), each }
     }
 
+    fn of(&self, account: AccountId) -> Arc<Semaphore> {
+        let mut accounts = self.accounts.lock();
+        accounts.get(&account).and_then(Weak::upgrade).unwrap_or_else(|| {
+            accounts.retain(|_, known| known.strong_count() > 0);
+            let new = Arc::new(Semaphore::new(self.each));
+            accounts.insert(account, Arc::downgrade(&new));
+            new
+        })
+    }
+
     async fn acquire(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
-        let semaphore = {
-            let mut accounts = self.accounts.lock();
-            match accounts.get(&account).and_then(Weak::upgrade) {
-                Some(known) => known,
-                None => {
-                    accounts.retain(|_, known| known.strong_count() > 0);
-                    let new = Arc::new(Semaphore::new(self.each));
-                    accounts.insert(account, Arc::downgrade(&new));
-                    new
-                }
-            }
-        };
+        let semaphore = self.of(account);
         // The permit keeps the semaphore.
         match tokio::time::timeout(limits::JMAP_WAIT, semaphore.acquire_owned()).await {
             Ok(Ok(permit)) => Ok(permit),

@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 use super::error::{MethodError, MethodResult};
 use super::request::Request;
 use super::{
-    email_changes, email_get, email_import, email_query, email_set, identity, ids, mailbox_get, mailbox_set,
-    quota, snippet, submission, vacation,
+    blob_methods, email_changes, email_get, email_import, email_query, email_set, identity, ids, mailbox_get,
+    mailbox_set, quota, snippet, submission, vacation,
 };
 
 /// Runs a method. Returns its responses with their names: one, or two if it has called another one.
@@ -36,6 +36,9 @@ pub(super) async fn call(
         "Email/parse" => Box::pin(email_get::parse(request, arguments)).await?,
         // There is only one account that a client could copy from.
         "Email/copy" | "Blob/copy" => return Err(MethodError::new("fromAccountNotFound")),
+        "Blob/upload" => Box::pin(blob_methods::upload(request, arguments)).await?,
+        "Blob/get" => Box::pin(blob_methods::get(request, arguments)).await?,
+        "Blob/lookup" => Box::pin(blob_methods::lookup(request, arguments)).await?,
         "SearchSnippet/get" => Box::pin(snippet::get(request, arguments)).await?,
         "Identity/get" => identity::get(request, arguments).await?,
         "Identity/changes" => identity::changes(request, arguments).await?,

@@ -12,7 +12,7 @@ use sterna_gateway::message::date;
 use sterna_gateway::net::Reservation;
 use sterna_storage::types::Timestamp;
 
-use super::blobs::{BlobId, BlobReader};
+use super::blobs::BlobReader;
 use super::dates;
 use super::error::SetError;
 use super::header_forms::{Form, HeaderProperty};
@@ -230,7 +230,7 @@ impl<'c> EmailBuilder<'c> {
             SetError::new("blobNotFound", "an attached file does not exist")
                 .with("notFound", vec![blob.to_owned()])
         };
-        let id = blob.parse::<BlobId>().map_err(|()| missing())?;
+        let id = self.blobs.id(blob).ok_or_else(missing)?;
         let file = self.blobs.open(&id).await?.ok_or_else(missing)?;
         let (octets, held) = self.blobs.load(file).await?;
         self.held.push(held);

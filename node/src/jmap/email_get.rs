@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use sterna_gateway::message::{Summary, offload};
 use sterna_storage::mailstore::MessageReader;
 
-use super::blobs::{BlobId, BlobReader};
+use super::blobs::BlobId;
 use super::email_properties::{EmailProperties, MessageOctets, MessageView, PropertyArguments};
 use super::email_rows::EmailRows;
 use super::emails::Email;
@@ -152,12 +152,12 @@ pub(super) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
     if blob_ids.len() > limits::JMAP_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge"));
     }
-    let blobs = BlobReader { context: &request.context.mail, account: request.id() };
+    let blobs = request.blobs();
     let (mut parsed, mut not_found) = (Map::new(), Vec::new());
     for text in blob_ids {
-        let blob = match text.parse::<BlobId>() {
-            Ok(id) => blobs.open(&id).await?,
-            Err(()) => None,
+        let blob = match blobs.id(&text) {
+            Some(id) => blobs.open(&id).await?,
+            None => None,
         };
         let Some(blob) = blob else {
             not_found.push(text);

@@ -7,7 +7,7 @@ use sterna_gateway::message::{date, header};
 use sterna_storage::mailstore::{BodyRef, MessageMetadata};
 use sterna_storage::types::{Flags, Timestamp};
 
-use super::blobs::{BlobId, BlobReader, BlobSource};
+use super::blobs::BlobSource;
 use super::error::{MethodError, MethodResult, SetError};
 use super::folders::Folders;
 use super::ids::{self, EmailId};
@@ -78,8 +78,8 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
         None => Flags::default(),
     };
     let missing = || SetError::invalid(["blobId"], "there is no such file");
-    let id: BlobId = email.blob_id.parse().map_err(|()| missing())?;
-    let blobs = BlobReader { context: &request.context.mail, account: request.id() };
+    let blobs = request.blobs();
+    let id = blobs.id(&email.blob_id).ok_or_else(missing)?;
     let record = blobs.record(&id).await?.ok_or_else(missing)?;
     let (octets, _held) = blobs.load(blobs.open(&id).await?.ok_or_else(missing)?).await?;
     if octets.is_empty() {

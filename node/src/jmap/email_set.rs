@@ -9,7 +9,6 @@ use sterna_gateway::filters::learning::Moved;
 use sterna_storage::mailstore::{CopyTarget, FlagChange};
 use sterna_storage::types::{FlagMask, Flags, MailboxId, MailboxKey, SystemFlag, Timestamp, UidSet};
 
-use super::blobs::BlobReader;
 use super::email_builder::EmailBuilder;
 use super::emails::Email;
 use super::error::{MethodResult, SetError};
@@ -66,7 +65,7 @@ async fn create(request: &Request<'_>, folders: &Folders, email: Value) -> Resul
         None => Timestamp::now(),
     };
     let context = request.context;
-    let blobs = BlobReader { context: &context.mail, account: request.id() };
+    let blobs = request.blobs();
     let builder = EmailBuilder::new(blobs, context.message_octets());
     let host = request.account.address.domain().to_string();
     let (message, _held) = builder.build(email, &host).await?;

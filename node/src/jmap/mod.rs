@@ -14,9 +14,10 @@
 //! Reading order: `context`, `ids`, `state`, `error`; `routes` (HTTP), `session` and `capabilities`, `api` (a request with
 //! its calls), `references`, `request`, `dispatch`; `objects` (what all types have in common); `folders` and `mailbox_*`;
 //! `emails`, `message_list`, `email_rows`, `email_*`, `new_email`, `header_forms`, `body_parts`, `keywords`, `dates`;
-//! `blobs`, `snippet`, `identity`, `submission`, `vacation`, `quota`, `push`.
+//! `blobs`, `blob_methods`, `snippet`, `identity`, `submission`, `vacation`, `quota`, `push`, `websocket`.
 
 mod api;
+mod blob_methods;
 mod blobs;
 mod body_parts;
 mod capabilities;
@@ -55,6 +56,7 @@ mod snippet;
 mod state;
 mod submission;
 mod vacation;
+mod websocket;
 
 pub use context::JmapContext;
 pub(crate) use routes::routes;

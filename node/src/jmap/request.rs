@@ -13,6 +13,7 @@ use sterna_storage::directory::Account;
 use sterna_storage::mailstore::{MailStore, Quota};
 use sterna_storage::types::AccountId;
 
+use super::blobs::BlobReader;
 use super::context::JmapContext;
 use super::emails::EmailFinder;
 use super::error::{MethodError, MethodResult};
@@ -40,6 +41,10 @@ impl<'c> Request<'c> {
 
     pub(super) fn finder(&self) -> EmailFinder<'c> {
         EmailFinder::new(self.store(), self.id())
+    }
+
+    pub(super) fn blobs(&self) -> BlobReader<'_> {
+        BlobReader { context: &self.context.mail, account: self.id(), created: &self.created }
     }
 
     pub(super) async fn folders(&self) -> MethodResult<Folders> {

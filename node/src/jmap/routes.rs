@@ -3,6 +3,7 @@
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider (Bearer). There is
 //! no cookie, so pages of other sites may send requests too (CORS): they know no password.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,18 +26,19 @@ use sterna_gateway::login::sasl::{Accepted, Credentials, Mechanism, Proof};
 use sterna_gateway::metrics;
 use sterna_gateway::net::Reservation;
 use sterna_gateway::smtp::Peer;
+use sterna_storage::Error;
 use sterna_storage::directory::Account;
-use sterna_storage::mailstore::{MailboxName, NewMessage};
-use sterna_storage::types::{Flags, Secret, Timestamp};
+use sterna_storage::types::Secret;
 
 use super::api::{self, RequestError, RequestObject};
-use super::blobs::{BlobId, BlobReader};
+use super::blobs::{BlobId, BlobReader, store_upload};
 use super::context::JmapContext;
 use super::error::MethodError;
 use super::ids;
 use super::push::{self, PushEvent, PushOptions};
 use super::session::session;
-use crate::http::Client;
+use super::websocket;
+use crate::http::{Client, Upgrade};
 use crate::limits;
 
 /// Whether requests come through the public HTTPS port.
@@ -53,6 +55,7 @@ pub(crate) fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
         .route("/jmap/upload/{account}", post(upload))
         .route("/jmap/download/{account}/{blob}/{*name}", get(download))
         .route("/jmap/eventsource", get(events))
+        .route("/jmap/ws", get(open_socket))
         .layer(middleware::from_fn_with_state(context.clone(), authenticate))
         .layer(Extension(IsPublic(is_public)))
         .layer(middleware::from_fn(allow_other_sites))
@@ -82,16 +85,8 @@ fn problem(status: StatusCode, detail: impl Into<String>) -> Response {
 }
 
 fn rejected(error: RequestError) -> Response {
-    let mut problem = json!({
-        "type": format!("urn:ietf:params:jmap:error:{}", error.kind),
-        "status": 400,
-        "detail": error.detail,
-    });
-    if let Some(limit) = error.limit {
-        problem["limit"] = limit.into();
-    }
     let headers = [(header::CONTENT_TYPE, "application/problem+json")];
-    (StatusCode::BAD_REQUEST, headers, problem.to_string()).into_response()
+    (StatusCode::BAD_REQUEST, headers, error.into_value().to_string()).into_response()
 }
 
 fn unavailable(error: &MethodError) -> Response {
@@ -289,19 +284,9 @@ async fn upload(
         }
     }
     let size = writer.size();
-    let stored = async {
-        let file = NewMessage {
-            body: writer.finish().await?.into(),
-            local_header: Bytes::new(),
-            summary: Bytes::new(),
-            flags: Flags::default(),
-            internal_date: Timestamp::now(),
-        };
-        let inbox = store.mailbox(account.id, &MailboxName::inbox()).await?.id;
-        Ok::<_, sterna_storage::Error>(BlobId::upload(inbox, store.retain(account.id, inbox, file).await?))
-    };
-    let blob = match stored.await {
+    let blob = match store_upload(store, account.id, writer).await {
         Ok(blob) => blob,
+        Err(error @ Error::OverQuota(_)) => return problem(StatusCode::TOO_MANY_REQUESTS, error.to_string()),
         Err(error) => return unavailable(&error.into()),
     };
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -328,7 +313,7 @@ async fn download(
     if id != ids::account(account.id) {
         return not_found();
     }
-    let blobs = BlobReader { context: &context.mail, account: account.id };
+    let blobs = BlobReader { context: &context.mail, account: account.id, created: &HashMap::new() };
     let file = match Box::pin(blobs.open(&blob)).await {
         Ok(Some(file)) => file,
         Ok(None) => return not_found(),
@@ -408,4 +393,45 @@ async fn events(
         (HeaderName::from_static("x-accel-buffering"), "no"),
     ];
     (headers, Body::from_stream(first.chain(events))).into_response()
+}
+
+/// Answers the handshake of a WebSocket, which the task of the connection then serves.
+async fn open_socket(
+    State(context): State<Arc<JmapContext>>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    Extension(client): Extension<Client>,
+    Extension(account): Extension<Arc<Account>>,
+    request: Request,
+) -> Response {
+    let headers = request.headers();
+    let (Some(key), Some(upgrade)) =
+        (websocket::accept_key(headers), request.extensions().get::<Upgrade>().cloned())
+    else {
+        return problem(
+            StatusCode::BAD_REQUEST,
+            "ask for a WebSocket of version 13 with the subprotocol jmap",
+        );
+    };
+    let base = base(&context, is_public, headers);
+    // Unlike for other requests, a browser lets any site use the password that it has stored for this one.
+    if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
+        return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
+    }
+    let Some(permit) = context.socket_permit(account.id) else {
+        return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many WebSockets");
+    };
+    let state = session(&account, &base, context.message_octets())["state"].take();
+    let session =
+        websocket::Session { context, account, peer: Peer { address: client.peer, tls: None }, state };
+    upgrade.serve_with(request, move |stream| async move {
+        session.run(stream).await;
+        drop(permit);
+    });
+    let headers = [
+        (header::CONNECTION, "upgrade"),
+        (header::UPGRADE, "websocket"),
+        (header::SEC_WEBSOCKET_PROTOCOL, "jmap"),
+        (header::SEC_WEBSOCKET_ACCEPT, &key),
+    ];
+    (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
 }

@@ -9,7 +9,7 @@ use super::{capabilities, ids, state};
 pub(super) fn session(account: &Account, base: &str, message_octets: u64) -> Value {
     let (id, address) = (ids::account(account.id), account.address.to_string());
     let mut session = json!({
-        "capabilities": capabilities::server(message_octets),
+        "capabilities": capabilities::server(message_octets, base),
         "accounts": {
             &id: {
                 "name": address,

@@ -3,20 +3,21 @@
 
 use std::time::Duration;
 
-use crate::Result;
 use crate::bodies::Owner;
 use crate::kv::Transaction;
-use crate::limits::UPLOAD_RETENTION;
+use crate::limits::{UPLOAD_OCTETS_PER_DAY, UPLOAD_RETENTION};
 use crate::mailstore::records::keys;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, encode_summary};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{MailStore, NewMessage};
 use crate::types::{AccountId, MailboxId, MailboxKey, Timestamp, Uid};
+use crate::{Error, Result};
 
 impl MailStore {
     /// Stores a message that [`Self::record`] and [`Self::read`] find and that no list contains, for
-    /// [`UPLOAD_RETENTION`] to two days longer. Does not count in the quota.
+    /// [`UPLOAD_RETENTION`] to two days longer. Does not count in the quota: `OverQuota` only beyond
+    /// [`UPLOAD_OCTETS_PER_DAY`].
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };
         message.check()?;
@@ -27,6 +28,7 @@ impl MailStore {
         self.run_exactly_once(async |tx: &mut Transaction| {
             let domain = self.domain(tx, account).await?;
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+            count_upload(tx, account, message.size_octets()).await?;
             let uid = edit.skip_uid()?;
             self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
             let at = tx.now().await?.minus(early);
@@ -43,4 +45,19 @@ impl MailStore {
         })
         .await
     }
+}
+
+/// Adds to the octets that the account has uploaded today.
+async fn count_upload(tx: &mut Transaction, account: AccountId, octets: u64) -> Result<()> {
+    let (key, today) = (keys::uploaded(account), tx.now().await?.day().to_le_bytes());
+    let stored = tx.get(&key).await?;
+    let before = stored.as_deref().and_then(|value| value.strip_prefix(&today)?.first_chunk().copied());
+    let total = before.map_or(0, u64::from_le_bytes).saturating_add(octets);
+    if total > UPLOAD_OCTETS_PER_DAY {
+        return Err(Error::OverQuota(
+            format!("uploads of more than {UPLOAD_OCTETS_PER_DAY} octets in a day").into(),
+        ));
+    }
+    tx.set(key, [&today[..], &total.to_le_bytes()].concat());
+    Ok(())
 }

@@ -49,6 +49,11 @@ pub(in crate::mailstore) fn hold(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(4).finish()
 }
 
+/// Holds a day, and the octets that the account has uploaded on it: little-endian numbers of 4 and 8 octets.
+pub(in crate::mailstore) fn uploaded(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(5).finish()
+}
+
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {
     KeyWriter::new(subspace::DOMAIN_USAGE).u64(domain.0).u8(shard).finish()
 }

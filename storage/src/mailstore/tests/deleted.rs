@@ -106,3 +106,17 @@ async fn legal_hold_stops_purge_until_it_ends() {
     assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 0);
     fixture.check().await;
 }
+
+#[tokio::test]
+async fn uploads_are_limited_and_never_restored() {
+    let fixture = Fixture::new().await;
+    let text = "x".repeat(crate::limits::UPLOAD_OCTETS_PER_DAY as usize / 3);
+    let upload =
+        async || fixture.store.retain(ACCOUNT, fixture.inbox, fixture.message(&text, seen()).await).await;
+    for _ in 0..2 {
+        upload().await.expect("within the limit");
+    }
+    let _at_the_limit = upload().await;
+    assert!(matches!(upload().await, Err(Error::OverQuota(_))));
+    assert_eq!(fixture.restorable(fixture.inbox).await, []);
+}

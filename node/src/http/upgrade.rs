@@ -1,0 +1,40 @@
+//! Lets a handler continue a connection with another protocol. That runs in the task of the connection, so that the limits of
+//! the listener and its shutdown still apply.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use futures::future::BoxFuture;
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+
+/// What follows HTTP on a connection. Each request has a clone as an extension.
+#[derive(Clone, Default)]
+pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
+
+impl Upgrade {
+    /// Runs `serve` with the connection once the response `101` to this request is sent.
+    pub(crate) fn serve_with<F>(
+        &self,
+        request: Request,
+        serve: impl FnOnce(TokioIo<Upgraded>) -> F + Send + 'static,
+    ) where
+        F: Future<Output = ()> + Send,
+    {
+        let upgraded = hyper::upgrade::on(request);
+        *self.0.lock() = Some(Box::pin(async move {
+            if let Ok(stream) = upgraded.await {
+                serve(TokioIo::new(stream)).await;
+            }
+        }));
+    }
+
+    /// Runs what a handler has left, if anything.
+    pub(super) async fn run(self) {
+        let next = self.0.lock().take();
+        if let Some(next) = next {
+            next.await;
+        }
+    }
+}

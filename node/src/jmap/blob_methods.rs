@@ -1,0 +1,249 @@
+//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). All octets that they read or put together count towards the
+//! request's limit for responses, so a short request cannot cause much work.
+
+use std::collections::{BTreeMap, HashSet};
+
+use aws_lc_rs::digest;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::blobs::{BlobId, BlobSource, store_upload};
+use super::email_get::thread_of;
+use super::error::{MethodError, MethodResult, SetError};
+use super::ids;
+use super::objects::{GetArguments, SetResults};
+use super::request::{Request, arguments};
+use crate::limits;
+
+/// Types that `Blob/lookup` knows.
+pub(super) const TYPE_NAMES: [&str; 3] = ["Mailbox", "Thread", "Email"];
+
+/// Digests that `Blob/get` computes, the preferred one first.
+pub(super) const DIGESTS: [(&str, &digest::Algorithm); 3] =
+    [("sha-256", &digest::SHA256), ("sha-512", &digest::SHA512), ("sha", &digest::SHA1_FOR_LEGACY_USE_ONLY)];
+
+const PROPERTIES: [&str; 8] =
+    ["id", "size", "data", "data:asText", "data:asBase64", "digest:sha-256", "digest:sha-512", "digest:sha"];
+
+#[derive(Deserialize)]
+struct UploadArguments {
+    create: Map<String, Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Upload {
+    data: Vec<DataSource>,
+    #[serde(rename = "type")]
+    media_type: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct DataSource {
+    #[serde(rename = "data:asText")]
+    text: Option<String>,
+    #[serde(rename = "data:asBase64")]
+    base64: Option<String>,
+    blob_id: Option<String>,
+    offset: Option<usize>,
+    length: Option<usize>,
+}
+
+pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let UploadArguments { create } = arguments(given)?;
+    if create.len() > limits::JMAP_OBJECTS_IN_SET {
+        return Err(MethodError::new("requestTooLarge"));
+    }
+    let mut results = SetResults::default();
+    for (name, object) in in_order(create) {
+        match Box::pin(create_one(request, object)).await {
+            Ok((id, created)) => {
+                request.created.insert(name.clone(), id.to_string());
+                results.created.insert(name, created);
+            }
+            Err(error) => drop(results.not_created.insert(name, error.into_value())),
+        }
+    }
+    let mut response = results.into_value(&ids::account(request.id()), ("", ""));
+    response.as_object_mut().expect("an object").retain(|name, _| !name.ends_with("State"));
+    Ok(response)
+}
+
+/// Sorts the objects so that each follows those that it refers to (RFC 8620 §5.3).
+fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
+    let mut sorted = Vec::with_capacity(left.len());
+    // Objects to visit, and visited ones whose sources are above them on the stack.
+    let mut stack: Vec<(String, Option<Value>)> =
+        left.keys().rev().map(|name| (name.clone(), None)).collect();
+    while let Some((name, visited)) = stack.pop() {
+        if let Some(object) = visited {
+            sorted.push((name, object));
+        } else if let Some(object) = left.remove(&name) {
+            let sources = object["data"].as_array().into_iter().flatten();
+            let needed = sources.filter_map(|source| source["blobId"].as_str()?.strip_prefix('#'));
+            let needed: Vec<_> = needed.map(|name| (name.to_owned(), None)).collect();
+            stack.push((name, Some(object)));
+            stack.extend(needed);
+        }
+    }
+    sorted
+}
+
+async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Value), SetError> {
+    let invalid = |text: &str| SetError::invalid(["data"], text);
+    let Upload { data, media_type } =
+        serde_json::from_value(object).map_err(|error| invalid(&error.to_string()))?;
+    if data.len() > limits::JMAP_DATA_SOURCES {
+        return Err(SetError::new("tooLarge", "more sources than maxDataSources"));
+    }
+    let context = request.context;
+    let mut writer = context.mail.bodies.writer(request.account.domain);
+    for DataSource { text, base64, blob_id, offset, length } in data {
+        let octets: Bytes = match (text, base64, blob_id, offset.or(length)) {
+            (Some(text), None, None, None) => text.into(),
+            (None, Some(text), None, None) => {
+                STANDARD.decode(text).map_err(|_| invalid("not base64"))?.into()
+            }
+            (None, None, Some(id), _) => {
+                let missing = || {
+                    SetError::new("blobNotFound", "there is no such file").with("notFound", vec![id.clone()])
+                };
+                let (_, whole) = load(request, &id).await?.ok_or_else(missing)?;
+                match select(&whole, offset, length) {
+                    (part, false) => part,
+                    (_, true) => return Err(invalid("the range ends behind the file")),
+                }
+            }
+            _ => return Err(invalid("a source has either data:asText, data:asBase64 or blobId")),
+        };
+        if writer.size() + octets.len() as u64 > context.message_octets() {
+            return Err(SetError::new("tooLarge", "larger than maxSizeBlobSet"));
+        }
+        writer.write(&octets).await?;
+    }
+    let size = writer.size();
+    let id = store_upload(request.store(), request.id(), writer).await?;
+    let media_type = media_type.as_deref().unwrap_or("application/octet-stream");
+    let created = json!({"id": id.to_string(), "blobId": id.to_string(), "type": media_type, "size": size});
+    Ok((id, created))
+}
+
+/// Reads a whole file; `None` if it does not exist.
+async fn load(request: &Request<'_>, id: &str) -> MethodResult<Option<(BlobId, Bytes)>> {
+    let blobs = request.blobs();
+    let Some(id) = blobs.id(id) else { return Ok(None) };
+    let Some(blob) = Box::pin(blobs.open(&id)).await? else { return Ok(None) };
+    // Fails before the file is read if the limit is reached.
+    request.memory.add(0).await?;
+    let (octets, _held) = blobs.load(blob).await?;
+    request.memory.add(octets.len()).await?;
+    Ok(Some((id, octets)))
+}
+
+/// Returns the octets in a range, and whether that reaches beyond their end.
+fn select(whole: &Bytes, offset: Option<usize>, length: Option<usize>) -> (Bytes, bool) {
+    let start = offset.unwrap_or(0);
+    let end = length.map_or(start.max(whole.len()), |length| start.saturating_add(length));
+    (whole.slice(start.min(whole.len())..end.min(whole.len())), end > whole.len())
+}
+
+#[derive(Deserialize)]
+struct BlobGetArguments {
+    #[serde(flatten)]
+    get: GetArguments,
+    offset: Option<usize>,
+    length: Option<usize>,
+}
+
+pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
+    let BlobGetArguments { mut get, offset, length } = arguments(given)?;
+    get.check(&PROPERTIES)?;
+    get.properties.get_or_insert_with(|| vec!["data".to_owned(), "size".to_owned()]);
+    let wanted = get.ids.as_ref().ok_or_else(|| MethodError::invalid("ids is missing"))?;
+    let (mut list, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    for text in wanted.iter().filter(|text| seen.insert(*text)) {
+        let Some((id, whole)) = load(request, text).await? else {
+            not_found.push(text);
+            continue;
+        };
+        let (octets, is_truncated) = select(&whole, offset, length);
+        let mut object = describe(&octets, &get);
+        object["id"] = id.to_string().into();
+        if get.wants("size") {
+            object["size"] = whole.len().into();
+        }
+        if is_truncated {
+            object["isTruncated"] = true.into();
+        }
+        request.memory.add_value(&object).await?;
+        list.push(object);
+    }
+    Ok(json!({"accountId": ids::account(request.id()), "list": list, "notFound": not_found}))
+}
+
+/// Returns the requested forms of the selected octets.
+fn describe(octets: &[u8], get: &GetArguments) -> Value {
+    let (mut object, text) = (json!({}), std::str::from_utf8(octets).ok());
+    if get.wants("data") || get.wants("data:asText") {
+        object["data:asText"] = text.into();
+        if text.is_none() {
+            object["isEncodingProblem"] = true.into();
+        }
+    }
+    if get.wants("data:asBase64") || get.wants("data") && text.is_none() {
+        object["data:asBase64"] = STANDARD.encode(octets).into();
+    }
+    for (name, algorithm) in DIGESTS {
+        let property = format!("digest:{name}");
+        if get.wants(&property) {
+            object[property] = STANDARD.encode(digest::digest(algorithm, octets)).into();
+        }
+    }
+    object
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct LookupArguments {
+    type_names: Vec<String>,
+    ids: Vec<String>,
+}
+
+/// A file belongs to one Email at most: an attachment has another identifier in each message.
+pub(super) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
+    let LookupArguments { type_names, ids } = arguments(given)?;
+    if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {
+        return Err(MethodError::new("unknownDataType"));
+    }
+    if ids.len() > limits::JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new("requestTooLarge"));
+    }
+    let names: HashSet<&str> = type_names.iter().map(String::as_str).collect();
+    let (folders, mut finder, mut list) = (request.folders().await?, request.finder(), Vec::new());
+    for text in ids {
+        let email = match request.blobs().id(&text).map(|id| id.source) {
+            Some(BlobSource::Message(id)) => finder.find(&[id]).await?.pop().flatten(),
+            _ => None,
+        };
+        let mut matched = BTreeMap::new();
+        for name in &names {
+            let found: Vec<String> = match (&email, *name) {
+                (None, _) => Vec::new(),
+                (Some(email), "Email") => vec![email.id.to_string()],
+                (Some(email), "Thread") => vec![thread_of(request, email).await?.to_string()],
+                (Some(email), _) => {
+                    let has_copy = |id| email.copies.iter().any(|copy| copy.mailbox == id);
+                    let found = folders.list.iter().filter(|folder| has_copy(folder.mailbox.id));
+                    found.map(|folder| folder.id.clone()).collect()
+                }
+            };
+            matched.insert(*name, found);
+        }
+        list.push(json!({"id": text, "matchedIds": matched}));
+    }
+    Ok(json!({"accountId": ids::account(request.id()), "list": list, "notFound": []}))
+}

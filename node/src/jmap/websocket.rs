@@ -1,0 +1,190 @@
+//! Requests and push over a WebSocket (RFC 8887). Requests run one after the other, and the next message is read only when
+//! the last answer is sent.
+
+use std::sync::Arc;
+
+use aws_lc_rs::digest;
+use axum::http::{HeaderMap, HeaderName, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use futures::stream::{self, BoxStream};
+use futures::{SinkExt as _, StreamExt as _};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sterna_gateway::login::session_validity::{self, SessionValidity};
+use sterna_gateway::smtp::Peer;
+use sterna_storage::directory::Account;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+use super::api::{self, RequestError, RequestObject};
+use super::context::JmapContext;
+use super::push::{self, PushEvent, PushOptions};
+use crate::limits;
+
+/// Returns `Sec-WebSocket-Accept` if the header asks for a WebSocket with the subprotocol `jmap` (RFC 6455 §4.2).
+pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
+    let has = |name: HeaderName, word: &str| {
+        let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+        values.flat_map(|value| value.split(',')).any(|one| one.trim().eq_ignore_ascii_case(word))
+    };
+    let is_handshake = has(header::CONNECTION, "upgrade")
+        && has(header::UPGRADE, "websocket")
+        && has(header::SEC_WEBSOCKET_VERSION, "13")
+        && has(header::SEC_WEBSOCKET_PROTOCOL, "jmap");
+    let key = headers.get(header::SEC_WEBSOCKET_KEY).filter(|_| is_handshake)?;
+    let text = [key.as_bytes(), b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"].concat();
+    Some(STANDARD.encode(digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &text)))
+}
+
+/// A client that has logged in with its handshake.
+pub(super) struct Session {
+    pub(super) context: Arc<JmapContext>,
+    pub(super) account: Arc<Account>,
+    pub(super) peer: Peer,
+    /// State of its session object.
+    pub(super) state: Value,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PushEnable {
+    data_types: Option<Vec<String>>,
+    push_state: Option<String>,
+}
+
+type Events = BoxStream<'static, PushEvent>;
+
+impl Session {
+    /// Serves the connection until the client leaves, its login ends, or the server shuts down.
+    pub(super) async fn run(mut self, stream: impl AsyncRead + AsyncWrite + Unpin) {
+        let most = Some(limits::JMAP_SOCKET_MESSAGE_OCTETS);
+        let config = WebSocketConfig::default().read_buffer_size(4096).write_buffer_size(0);
+        let config = config.max_message_size(most).max_frame_size(most);
+        let mut socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
+        if let Some((code, reason)) = self.converse(&mut socket).await {
+            // The client may be gone.
+            let _ =
+                timeout(limits::JMAP_WAIT, socket.close(Some(CloseFrame { code, reason: reason.into() })))
+                    .await;
+        }
+    }
+
+    /// Returns why the server closes the connection; `None` if it has ended otherwise.
+    async fn converse<S>(&mut self, socket: &mut WebSocketStream<S>) -> Option<(CloseCode, &'static str)>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        const LOGGED_OUT: Option<(CloseCode, &str)> = Some((CloseCode::Policy, "log in again"));
+        let (drain, period) = (self.context.mail.drain.clone(), limits::JMAP_PUSH_CHECK_INTERVAL);
+        let (mut events, mut is_silent): (Events, _) = (stream::pending().boxed(), false);
+        let mut pings = interval_at(Instant::now() + period, period);
+        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let answer = tokio::select! {
+                biased;
+                () = drain.started() => return Some((CloseCode::Away, "the server shuts down")),
+                message = socket.next() => {
+                    is_silent = false;
+                    match message? {
+                        Ok(Message::Text(_)) if !self.is_valid().await => return LOGGED_OUT,
+                        Ok(Message::Text(text)) => Box::pin(self.handle(text.as_bytes(), &mut events)).await,
+                        Ok(Message::Binary(_)) => return Some((CloseCode::Unsupported, "send text")),
+                        // The library answers pings and the client's close.
+                        Ok(_) => None,
+                        Err(Error::Capacity(_)) => return Some((CloseCode::Size, "send long requests by HTTP")),
+                        Err(_) => return None,
+                    }
+                }
+                event = events.next() => match event {
+                    Some(PushEvent::Change(mut change, state)) => {
+                        change["pushState"] = state.into();
+                        Some(change)
+                    }
+                    Some(PushEvent::Ping(_)) => None,
+                    None => return LOGGED_OUT,
+                },
+                _ = pings.tick() => {
+                    if std::mem::replace(&mut is_silent, true) {
+                        return None;
+                    }
+                    if !self.is_valid().await {
+                        return LOGGED_OUT;
+                    }
+                    socket.send(Message::Ping(Default::default())).await.ok()?;
+                    None
+                }
+            };
+            if let Some(answer) = answer {
+                socket.send(Message::text(answer.to_string())).await.ok()?;
+            }
+        }
+    }
+
+    async fn is_valid(&mut self) -> bool {
+        match session_validity::check(&self.context.mail.directory, &self.account).await {
+            SessionValidity::Valid(account) => self.account = account,
+            SessionValidity::Revoked => return false,
+            SessionValidity::Unknown => {}
+        }
+        true
+    }
+
+    /// Handles a message, and returns the answer if it has one.
+    async fn handle(&self, text: &[u8], events: &mut Events) -> Option<Value> {
+        let mut id = None;
+        let handled = async {
+            // For its parsed form.
+            let mut held = self.context.mail.budget.empty_reservation_for(self.peer.address.ip());
+            held.grow_to(4 * text.len(), limits::JMAP_WAIT).await.map_err(|_| unavailable())?;
+            let message = api::parse_json(text).map_err(RequestError::into_value)?;
+            id = message.get("id").filter(|id| id.is_string()).cloned();
+            self.dispatch(message, events).await
+        };
+        let (kind, mut answer) = match handled.await {
+            Ok(response) => ("Response", response?),
+            Err(problem) => ("RequestError", problem),
+        };
+        answer["@type"] = kind.into();
+        if let Some(id) = id {
+            answer["requestId"] = id;
+        }
+        Some(answer)
+    }
+
+    /// Returns the response to a request, nothing for other messages, or problem details.
+    async fn dispatch(&self, message: Value, events: &mut Events) -> Result<Option<Value>, Value> {
+        let invalid = |detail: String| RequestError::new("notRequest", detail).into_value();
+        match message["@type"].as_str() {
+            Some("Request") => {
+                let request = RequestObject::from_value(message).map_err(RequestError::into_value)?;
+                let answer =
+                    api::answer(&self.context, (self.account.clone(), &self.peer), request, &self.state);
+                let answer = timeout(limits::JMAP_REQUEST_TIMEOUT, Box::pin(answer)).await;
+                return answer.ok().and_then(Result::ok).map(Some).ok_or_else(unavailable);
+            }
+            Some("WebSocketPushEnable") => {
+                let PushEnable { data_types: types, push_state: last_id } =
+                    serde_json::from_value(message).map_err(|error| invalid(error.to_string()))?;
+                let options = PushOptions { types, last_id, ends_after_change: false, ping: None };
+                let started = push::events(self.context.clone(), self.account.clone(), options).await;
+                *events = started.map_err(|_| unavailable())?.boxed();
+            }
+            Some("WebSocketPushDisable") => *events = stream::pending().boxed(),
+            _ => {
+                return Err(invalid(
+                    "@type is not Request, WebSocketPushEnable or WebSocketPushDisable".into(),
+                ));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn unavailable() -> Value {
+    json!({"type": "about:blank", "status": 503, "detail": "not possible at the moment, try again later"})
+}
