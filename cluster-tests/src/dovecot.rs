@@ -82,6 +82,7 @@ impl Dovecot {
              ssl_cert = <{}\n\
              ssl_key = <{}\n\
              auth_failure_delay = 0\n\
+             auth_mechanisms = plain xoauth2\n\
              mail_fsync = never\n\
              first_valid_uid = {USER}\n\
              mail_location = maildir:~/Maildir\n\

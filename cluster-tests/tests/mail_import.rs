@@ -164,6 +164,27 @@ fn killed_import_continues_without_duplicates() {
 }
 
 #[test]
+fn import_logs_in_with_token() {
+    let Some(dovecot) = Dovecot::start() else { return };
+    run(of_dovecot(&dovecot, "add").args([".", "Subject: one"])).succeeded();
+    let server = TestServer::start(&["ann"]);
+    let file = server.data().join("oauth");
+    // This Dovecot compares a token with its password.
+    let import = |token: &str| {
+        let utf16: Vec<u8> =
+            format!("\u{feff}{token}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&file, utf16).expect("written");
+        let mut command =
+            server.command(&["import", "imap", &address("ann"), "localhost", "--json", "--login", "old"]);
+        command.args(["--port", &dovecot.port.to_string(), "--authority"]).arg(dovecot.authority());
+        run(command.arg("--oauth-file").arg(&file))
+    };
+    let refused = import("expired").failed().all();
+    assert!(refused.contains("refused the login of old"), "{refused}");
+    assert_counts(&import(dovecot::PASSWORD).succeeded(), 1, 0);
+}
+
+#[test]
 fn hmailserver_backup_moves_in_after_killed_import() {
     let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
     // Several batches in each folder.

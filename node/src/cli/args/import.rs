@@ -90,6 +90,9 @@ pub struct ImapServerArgs {
     /// Read the password from the first line of standard input
     #[arg(long)]
     pub password_stdin: bool,
+    /// File with an OAuth access token, as Microsoft 365 needs. It is read again for each connection
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["password_file", "password_stdin"])]
+    pub oauth_file: Option<PathBuf>,
     /// Protection of the connection
     #[arg(long, value_enum, default_value = "tls")]
     pub security: Security,

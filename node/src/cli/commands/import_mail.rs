@@ -7,7 +7,7 @@ use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand};
 use crate::cli::mail_import::{ImportOptions, message_limit, run};
 use crate::cli::password;
-use crate::mail_sources::imap::{ImapServer, ImapSource, Security};
+use crate::mail_sources::imap::{ImapServer, ImapSource, LoginProof, Security};
 use crate::mail_sources::maildir::Maildir;
 use crate::mail_sources::mbox::Mbox;
 
@@ -49,7 +49,13 @@ fn imap_server(given: ImapServerArgs, account: &Address) -> anyhow::Result<ImapS
     let port = if given.security == Security::Tls { 993 } else { 143 };
     Ok(ImapServer {
         login: given.login.unwrap_or_else(|| account.to_string()),
-        password: password::of_other_server(given.password_file.as_deref(), given.password_stdin)?,
+        proof: match given.oauth_file {
+            Some(file) => LoginProof::TokenFile(file),
+            None => LoginProof::Password(password::of_other_server(
+                given.password_file.as_deref(),
+                given.password_stdin,
+            )?),
+        },
         host: given.host,
         port: given.port.unwrap_or(port),
         security: given.security,

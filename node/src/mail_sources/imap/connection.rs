@@ -1,7 +1,7 @@
 //! A connection to an IMAP server: TLS, login, and commands one after the other.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -44,7 +44,15 @@ pub(crate) struct ImapServer {
     /// Whether any certificate is accepted.
     pub(crate) any_certificate: bool,
     pub(crate) login: String,
-    pub(crate) password: Secret<String>,
+    pub(crate) proof: LoginProof,
+}
+
+/// What the user logs in with.
+#[derive(Debug)]
+pub(crate) enum LoginProof {
+    Password(Secret<String>),
+    /// A file with an access token of OAuth 2.0. Each connection reads it anew: tokens expire within an hour.
+    TokenFile(PathBuf),
 }
 
 /// Why a command failed.
@@ -158,8 +166,28 @@ impl Connection {
     }
 
     async fn log_in(&mut self, server: &ImapServer) -> Result<(), ImapError> {
-        let ImapServer { login, password, host, .. } = server;
-        let done = if self.can("AUTH=PLAIN") {
+        let ImapServer { login, proof, host, .. } = server;
+        let done = match proof {
+            LoginProof::Password(password) => self.send_password(login, password).await,
+            LoginProof::TokenFile(file) => self.send_token(login, file).await,
+        };
+        match done {
+            Ok(_) => Ok(()),
+            // RFC 9051 §7.1: not the password, but the server.
+            Err(ImapError::Refused { text, .. })
+                if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
+            {
+                Err(ImapError::Lost(format!("{host} accepts no login now: {text}")))
+            }
+            Err(ImapError::Refused { text, .. }) => {
+                Err(ImapError::Final(format!("{host} refused the login of {login}: {text}")))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn send_password(&mut self, login: &str, password: &Secret<String>) -> Result<Untagged, ImapError> {
+        if self.can("AUTH=PLAIN") {
             let credentials = Zeroizing::new(format!("\0{login}\0{}", password.expose()));
             let response = Zeroizing::new(STANDARD.encode(credentials.as_bytes()));
             self.send("AUTHENTICATE PLAIN").await?;
@@ -179,20 +207,31 @@ impl Connection {
             self.stream.write_all(last.as_bytes()).await?;
             self.stream.flush().await?;
             self.finish("LOGIN").await
-        };
-        match done {
-            Ok(_) => Ok(()),
-            // RFC 9051 §7.1: not the password, but the server.
-            Err(ImapError::Refused { text, .. })
-                if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
-            {
-                Err(ImapError::Lost(format!("{host} accepts no login now: {text}")))
-            }
-            Err(ImapError::Refused { text, .. }) => {
-                Err(ImapError::Final(format!("{host} refused the login of {login}: {text}")))
-            }
-            Err(error) => Err(error),
         }
+    }
+
+    /// Logs in by XOAUTH2, the only mechanism that both Gmail and Microsoft 365 accept.
+    async fn send_token(&mut self, login: &str, file: &Path) -> Result<Untagged, ImapError> {
+        if !self.can("AUTH=XOAUTH2") {
+            return Err(ImapError::Final("the server accepts no tokens (XOAUTH2): use a password".into()));
+        }
+        let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
+        let octets = Zeroizing::new(std::fs::read(file).map_err(unreadable)?);
+        // A token is ASCII. PowerShell writes it in UTF-16, with a byte order mark and a line end.
+        let token = Zeroizing::new(octets.iter().copied().filter(u8::is_ascii_graphic).collect::<Vec<_>>());
+        let credentials = [b"user=", login.as_bytes(), b"\x01auth=Bearer ", &token, b"\x01\x01"].concat();
+        let response = Zeroizing::new(STANDARD.encode(Zeroizing::new(credentials).as_slice()) + "\r\n");
+        self.send("AUTHENTICATE XOAUTH2").await?;
+        self.continuation("AUTHENTICATE").await?;
+        self.stream.write_all(response.as_bytes()).await?;
+        self.stream.flush().await?;
+        // A server may explain a refusal in a challenge, and wait for an empty response before it says NO.
+        if within(limits::IMPORT_RESPONSE_TIMEOUT, self.stream.fill_buf()).await?.starts_with(b"+") {
+            self.continuation("AUTHENTICATE").await?;
+            self.stream.write_all(b"\r\n").await?;
+            self.stream.flush().await?;
+        }
+        self.finish("AUTHENTICATE").await
     }
 
     /// Sends a command and returns the responses to it. `name` is what errors call it.

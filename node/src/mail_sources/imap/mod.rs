@@ -11,5 +11,5 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use connection::{ImapServer, Security};
+pub(crate) use connection::{ImapServer, LoginProof, Security};
 pub(crate) use source::ImapSource;

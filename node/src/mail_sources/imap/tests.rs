@@ -70,7 +70,7 @@ fn login(address: SocketAddr) -> ImapServer {
         authority: None,
         any_certificate: false,
         login: "ann".to_owned(),
-        password: Secret::new("pass word".to_owned()),
+        proof: super::LoginProof::Password(Secret::new("pass word".to_owned())),
     }
 }
 
