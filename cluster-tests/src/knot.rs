@@ -32,10 +32,7 @@ impl Knot {
         let path = folder.path();
         let key = run(Command::new("keymgr").args(["-t", "sterna", "hmac-sha256"])).succeeded().stdout;
         fs::write(path.join("key"), &key).expect("a writable folder");
-        let records = format!(
-            "{zone}. 60 SOA ns.{zone}. admin.{zone}. 1 3600 600 86400 60\n{zone}. 60 NS ns.{zone}.\n\
-             {records}"
-        );
+        let records = format!("@ 60 SOA ns admin 1 3600 600 86400 60\n@ 60 NS ns\n{records}");
         fs::write(path.join("zone"), records).expect("a writable folder");
         let folders = format!("rundir: {path:?}\n");
         let configuration = format!(

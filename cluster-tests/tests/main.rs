@@ -35,6 +35,7 @@ mod monitoring;
 mod openapi;
 mod outbound;
 mod proxy_protocol;
+mod readme;
 mod region_faults;
 mod region_loss;
 mod region_merge;

@@ -1,0 +1,73 @@
+//! The commands of the README lead from nothing to a domain for which `sterna doctor` finds no problem.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
+
+use sterna_cluster_tests::background::Background;
+use sterna_cluster_tests::binary;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::knot::Knot;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::virtual_network::Router;
+
+const README: &str = include_str!("../../README.md");
+const EXAMPLE: &str = include_str!("../../node/sterna.example.toml");
+
+/// From a network for tests of devices (RFC 2544).
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 7, 1);
+
+/// Returns the commands of the section "Run it".
+fn commands() -> Vec<&'static str> {
+    let section = README.split("\n## ").find(|section| section.starts_with("Run it")).expect("that section");
+    section.lines().filter(|line| line.starts_with("sterna ")).collect()
+}
+
+/// Returns a command that a shell runs in the folder of the configuration.
+fn shell(line: &str, folder: &Path) -> Command {
+    let mut shell = Command::new("sh");
+    let line = line.replacen("sterna", "exec \"$0\"", 1);
+    shell.args(["-c", &line]).arg(binary::sterna()).env("STERNA_CONFIG", folder.join("sterna.toml"));
+    shell
+}
+
+#[test]
+fn commands_of_readme_lead_to_green_doctor() {
+    // A host of its own, on which the standard ports are free.
+    let router = match Router::start(&[ADDRESS]) {
+        Ok(router) => router,
+        Err(error) => {
+            return print_uncaptured(&format!("skipped: network namespaces are not allowed here: {error}"));
+        }
+    };
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    let configuration = EXAMPLE
+        .replacen("# host_name =", "host_name =", 1)
+        .replacen("\ndata = \"/var/lib/sterna\"", &format!("\ndata = {:?}", folder.join("data")), 1)
+        .replacen("\nservers = []", "\nservers = [\"127.0.0.1:53\"]", 1);
+    fs::write(folder.join("sterna.toml"), configuration).expect("a writable folder");
+    let [serve, domain, account, dns, doctor] = commands()[..] else { panic!("{:?}", commands()) };
+    router.hosts()[0].run(|| {
+        let typed = |line: &str| run(&mut shell(line, folder));
+        let server = Background::start(&mut shell(serve, folder), folder);
+        wait_for("the server", || server.log().contains("ready").then_some(()));
+        typed(domain).succeeded();
+        // Without a terminal nobody can be asked for a password.
+        typed(&format!("{account} --generate")).succeeded();
+        let published = typed(dns).succeeded().stdout;
+
+        // What the provider of the machine publishes.
+        let host =
+            format!("mail.example.org. 60 A {ADDRESS}\n1.7.18.198.in-addr.arpa. 60 PTR mail.example.org.\n");
+        let publish = |records: &str| Knot::start_at((Ipv4Addr::LOCALHOST, 53).into(), ".", records);
+        let before = publish(&host);
+        assert!(typed(doctor).failed().stdout.contains("problem   MX"));
+        drop(before);
+        let _after = publish(&(host + &published));
+        let findings = typed(doctor).succeeded().stdout;
+        assert!(findings.contains("No problems; 0 checks without a result"), "{findings}");
+    });
+}
