@@ -51,6 +51,7 @@ def close_code(message):
     with open_socket() as other:
         try:
             other.send(message)
+            assert json.loads(other.recv(timeout=60))["limit"] == "maxSizeRequest"
             other.recv(timeout=60)
         except ConnectionClosed as closed:
             return closed.rcvd and closed.rcvd.code

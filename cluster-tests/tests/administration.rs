@@ -117,7 +117,8 @@ fn renamed_account_keeps_mail_shares_and_groups() {
         server.cli(&["group", "show", &team]).stdout + &server.cli(&["group", "members", &team]).stdout;
     assert!(group.matches(&anna).count() == 2 && !group.contains(&ann), "{group}");
 
-    // Its alias can be taken back.
+    // It can be repeated, and taken back.
+    server.cli(&["account", "rename", &ann, &anna]);
     server.cli(&["account", "rename", &anna, &ann]);
     assert_eq!(mail::count(&server, "ann"), 5);
 }

@@ -66,7 +66,7 @@ fn deleted_messages_and_folders_come_back() {
 
 #[test]
 fn legal_hold_keeps_account_and_its_deleted_mail() {
-    let (server, ann) = (TestServer::start(&["ann"]), address("ann"));
+    let (server, ann) = (TestServer::start(&["adam", "ann"]), address("ann"));
     for subject in ["first", "second"] {
         mail::deliver(&server, "ann", subject);
     }
@@ -79,6 +79,7 @@ fn legal_hold_keeps_account_and_its_deleted_mail() {
         let refusal = run(&mut server.command(deletion)).failed().stderr;
         assert!(refusal.contains("under a legal hold"), "{refusal}");
     }
+    server.cli(&["account", "show", &address("adam")]);
 
     // The second export finds a message with a lower UID than the first.
     let folder = tempfile::tempdir().expect("a folder");

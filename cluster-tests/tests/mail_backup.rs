@@ -103,6 +103,14 @@ fn backups_under_load_restore_each_moment() {
         .collect();
     assert_eq!(times.len(), 2);
 
+    // A renamed account is found by both addresses.
+    server.cli(&["account", "rename", &address("ann"), &address("anna")]);
+    for name in ["ann", "anna"] {
+        let restored = json(&server, &["backup", "restore", "--account", &address(name)]);
+        assert_eq!((&restored["account_created"], &restored["restored"]), (&false.into(), &0.into()));
+    }
+    server.cli(&["account", "rename", &address("anna"), &address("ann")]);
+
     // A deleted account returns as it was at each moment.
     for (at, expected) in [(times[0], &before), (times[1], &after)] {
         server.cli(&["account", "delete", &address("ann"), "--yes"]);

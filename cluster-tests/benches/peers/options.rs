@@ -84,7 +84,7 @@ const QUICK: Sizes = Sizes {
 };
 
 /// Groups that run only if `--rows` names them, because they take long.
-const ON_REQUEST: [&str; 3] = ["queue", "million", "directory"];
+const ON_REQUEST: [&str; 4] = ["crowd", "queue", "million", "directory"];
 
 impl Options {
     /// Parses the program's arguments.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::blobs::{BlobId, BlobSource, store_upload};
+use super::blobs::{Blob, BlobId, BlobSource, store_upload};
 use super::email_get::thread_of;
 use super::error::{MethodError, MethodResult, SetError};
 use super::ids;
@@ -49,8 +49,8 @@ struct DataSource {
     #[serde(rename = "data:asBase64")]
     base64: Option<String>,
     blob_id: Option<String>,
-    offset: Option<usize>,
-    length: Option<usize>,
+    offset: Option<u64>,
+    length: Option<u64>,
 }
 
 pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -76,7 +76,7 @@ pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
 /// Sorts the objects so that each follows those that it refers to (RFC 8620 §5.3).
 fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
     let mut sorted = Vec::with_capacity(left.len());
-    // Objects to visit, and visited ones whose sources are above them on the stack.
+    // A depth-first search. An entry with a value is an object that waits until its sources are sorted.
     let mut stack: Vec<(String, Option<Value>)> =
         left.keys().rev().map(|name| (name.clone(), None)).collect();
     while let Some((name, visited)) = stack.pop() {
@@ -112,11 +112,11 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
                 let missing = || {
                     SetError::new("blobNotFound", "there is no such file").with("notFound", vec![id.clone()])
                 };
-                let (_, whole) = load(request, &id).await?.ok_or_else(missing)?;
-                match select(&whole, offset, length) {
-                    (part, false) => part,
-                    (_, true) => return Err(invalid("the range ends behind the file")),
+                let part = load(request, &id, (offset, length), true).await?.ok_or_else(missing)?;
+                if part.is_truncated {
+                    return Err(invalid("the range ends behind the file"));
                 }
+                part.octets
             }
             _ => return Err(invalid("a source has either data:asText, data:asBase64 or blobId")),
         };
@@ -132,31 +132,55 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
     Ok((id, created))
 }
 
-/// Reads a whole file; `None` if it does not exist.
-async fn load(request: &Request<'_>, id: &str) -> MethodResult<Option<(BlobId, Bytes)>> {
-    let blobs = request.blobs();
-    let Some(id) = blobs.id(id) else { return Ok(None) };
-    let Some(blob) = Box::pin(blobs.open(&id)).await? else { return Ok(None) };
-    // Fails before the file is read if the limit is reached.
-    request.memory.add(0).await?;
-    let (octets, _held) = blobs.load(blob).await?;
-    request.memory.add(octets.len()).await?;
-    Ok(Some((id, octets)))
+/// A range of a file.
+struct Selected {
+    id: BlobId,
+    /// Length of the whole file.
+    size: u64,
+    octets: Bytes,
+    /// Whether the range reaches beyond the end.
+    is_truncated: bool,
 }
 
-/// Returns the octets in a range, and whether that reaches beyond their end.
-fn select(whole: &Bytes, offset: Option<usize>, length: Option<usize>) -> (Bytes, bool) {
-    let start = offset.unwrap_or(0);
-    let end = length.map_or(start.max(whole.len()), |length| start.saturating_add(length));
-    (whole.slice(start.min(whole.len())..end.min(whole.len())), end > whole.len())
+/// Reads a range of a file, given as offset and length; `None` if the file does not exist. Only an encoded part of a message
+/// is read as a whole.
+async fn load(
+    request: &Request<'_>,
+    id: &str,
+    (offset, length): (Option<u64>, Option<u64>),
+    needs_octets: bool,
+) -> MethodResult<Option<Selected>> {
+    let blobs = request.blobs();
+    let Some(id) = blobs.id(id) else { return Ok(None) };
+    // Fails before the file is read if the limit is reached.
+    request.memory.add(0).await?;
+    let Some(mut blob) = Box::pin(blobs.open(&id)).await? else { return Ok(None) };
+    let select = |size: u64| {
+        let start = offset.unwrap_or(0);
+        let end = length.map_or(start.max(size), |length| start.saturating_add(length));
+        (if needs_octets { start.min(size)..end.min(size) } else { 0..0 }, end > size)
+    };
+    let stored_size = blob.octets().filter(|_| matches!(blob, Blob::Stored { .. }));
+    if let (Some(size), Blob::Stored { range, .. }) = (stored_size, &mut blob) {
+        let (wanted, _) = select(size);
+        *range = range.start + wanted.start..range.start + wanted.end;
+    }
+    let (mut octets, _held) = blobs.load(blob).await?;
+    request.memory.add(octets.len()).await?;
+    let size = stored_size.unwrap_or(octets.len() as u64);
+    let (wanted, is_truncated) = select(size);
+    if stored_size.is_none() {
+        octets = octets.slice(wanted.start as usize..wanted.end as usize);
+    }
+    Ok(Some(Selected { id, size, octets, is_truncated }))
 }
 
 #[derive(Deserialize)]
 struct BlobGetArguments {
     #[serde(flatten)]
     get: GetArguments,
-    offset: Option<usize>,
-    length: Option<usize>,
+    offset: Option<u64>,
+    length: Option<u64>,
 }
 
 pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
@@ -164,17 +188,18 @@ pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     get.check(&PROPERTIES)?;
     get.properties.get_or_insert_with(|| vec!["data".to_owned(), "size".to_owned()]);
     let wanted = get.ids.as_ref().ok_or_else(|| MethodError::invalid("ids is missing"))?;
+    let needs_octets = get.properties.iter().flatten().any(|name| name != "id" && name != "size");
     let (mut list, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
     for text in wanted.iter().filter(|text| seen.insert(*text)) {
-        let Some((id, whole)) = load(request, text).await? else {
+        let found = load(request, text, (offset, length), needs_octets).await?;
+        let Some(Selected { id, size, octets, is_truncated }) = found else {
             not_found.push(text);
             continue;
         };
-        let (octets, is_truncated) = select(&whole, offset, length);
         let mut object = describe(&octets, &get);
         object["id"] = id.to_string().into();
         if get.wants("size") {
-            object["size"] = whole.len().into();
+            object["size"] = size.into();
         }
         if is_truncated {
             object["isTruncated"] = true.into();

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, HeaderName, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::stream::{self, BoxStream};
-use futures::{SinkExt as _, StreamExt as _};
+use futures::{SinkExt as _, Stream, StreamExt as _};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sterna_gateway::login::session_validity::{self, SessionValidity};
@@ -20,6 +20,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::api::{self, RequestError, RequestObject};
 use super::context::JmapContext;
@@ -96,7 +97,12 @@ impl Session {
                         Ok(Message::Binary(_)) => return Some((CloseCode::Unsupported, "send text")),
                         // The library answers pings and the client's close.
                         Ok(_) => None,
-                        Err(Error::Capacity(_)) => return Some((CloseCode::Size, "send long requests by HTTP")),
+                        Err(Error::Capacity(_)) => {
+                            let mut problem = RequestError::limit("maxSizeRequest").into_value();
+                            problem["@type"] = "RequestError".into();
+                            socket.send(Message::text(problem.to_string())).await.ok()?;
+                            return Some((CloseCode::Size, "send long requests by HTTP"));
+                        }
                         Err(_) => return None,
                     }
                 }
@@ -172,7 +178,7 @@ impl Session {
                     serde_json::from_value(message).map_err(|error| invalid(error.to_string()))?;
                 let options = PushOptions { types, last_id, ends_after_change: false, ping: None };
                 let started = push::events(self.context.clone(), self.account.clone(), options).await;
-                *events = started.map_err(|_| unavailable())?.boxed();
+                *events = in_own_task(started.map_err(|_| unavailable())?);
             }
             Some("WebSocketPushDisable") => *events = stream::pending().boxed(),
             _ => {
@@ -183,6 +189,17 @@ impl Session {
         }
         Ok(None)
     }
+}
+
+/// Polls the events also while a request runs: reading one locks a mailbox's view, which the request may need.
+fn in_own_task(events: impl Stream<Item = PushEvent> + Send + 'static) -> Events {
+    let (sender, receiver) = futures::channel::mpsc::channel(0);
+    let task = AbortOnDropHandle::new(tokio::spawn(events.map(Ok).forward(sender)));
+    let keep_task = move |event| {
+        let _until_the_end = &task;
+        event
+    };
+    receiver.map(keep_task).boxed()
 }
 
 fn unavailable() -> Value {

@@ -104,10 +104,7 @@ impl AccountRestore<'_> {
     /// Restores what is missing. Can be repeated after an interruption. `NotFound` if the backup does not have the
     /// account or the mailbox. Must not run twice at the same time for one account.
     pub async fn run(&self, wish: &RestoreWish) -> Result<RestoreTotals> {
-        let address = &wish.address;
-        let old = self.backup.directory.account_by_address(address).await?;
-        let old = old.ok_or_else(|| Error::NotFound(format!("account {address} in the backup").into()))?;
-        let found = self.directory.account_by_address(address).await?;
+        let (old, found) = self.accounts(&wish.address).await?;
         let is_account_new = found.is_none();
         let account = match found {
             Some(account) => account,
@@ -134,6 +131,26 @@ impl AccountRestore<'_> {
             totals.folders.push(restored);
         }
         Ok(totals)
+    }
+
+    /// Returns the account as the backup has it, and as it is now. It may have had another address.
+    async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
+        // The backup may be that of another installation, with other accounts under the same ids.
+        let same_in = async |directory: &Directory, account: &Account| {
+            Ok::<_, Error>(
+                directory.account(account.id).await?.filter(|found| found.created == account.created),
+            )
+        };
+        let present = self.directory.account_by_address(address).await?;
+        if let Some(account) = &present
+            && let Some(old) = same_in(&self.backup.directory, account).await?
+        {
+            return Ok((old, present));
+        }
+        let old = self.backup.directory.account_by_address(address).await?;
+        let old = old.ok_or_else(|| Error::NotFound(format!("account {address} in the backup").into()))?;
+        let renamed = same_in(self.directory, &old).await?;
+        Ok((old, renamed.or(present)))
     }
 
     /// Finds for each mailbox of the backup the one to which its messages belong.

@@ -19,10 +19,31 @@ use crate::{Error, Result, limits};
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new address is
-    /// in use, except as an alias of this account alone; `Invalid` if it is in another domain.
-    pub async fn rename_account(&self, id: AccountId, new: &Address) -> Result<Arc<Account>> {
+    /// in use, except as an alias of this account alone; `Invalid` if it is in another domain. After an interruption the
+    /// same call does the rest.
+    pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
+        let missing = || Error::NotFound(format!("account {old}").into());
+        let old = match self.account_by_address(old).await? {
+            Some(account) => {
+                self.change_address(account.id, new).await?;
+                account.address.clone()
+            }
+            None => {
+                let alias = self.alias(old).await?;
+                let is_left =
+                    |alias: &Alias| alias.address.domain() == new.domain() && alias.targets == [new.clone()];
+                alias.filter(is_left).ok_or_else(missing)?.address
+            }
+        };
+        let account = self.account_by_address(new).await?.ok_or_else(missing)?;
+        if old.lookup_key() != new.lookup_key() {
+            self.replace_in_groups(&old, new).await?;
+        }
+        Ok(account)
+    }
+
+    async fn change_address(&self, id: AccountId, new: &Address) -> Result<()> {
         let missing = || Error::NotFound(format!("account {id}").into());
-        let old = self.account(id).await?.ok_or_else(missing)?.address.clone();
         self.change(async |tx| {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let mut account: Account = AccountRecord::decode(&value)?.into();
@@ -37,16 +58,13 @@ impl Directory {
                 touched.extend(move_address(tx, &account, &old).await?);
                 drop_scram_keys(tx, &mut account).await?;
                 account.session_epoch += 1;
+                tx.clear_range(keys::web_sessions(id));
             }
             check(&account)?;
             tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, touched).await
         })
-        .await?;
-        if old.lookup_key() != new.lookup_key() {
-            self.replace_in_groups(&old, new).await?;
-        }
-        self.account(id).await?.ok_or_else(missing)
+        .await
     }
 
     /// Replaces an address among the owners, senders and members of the groups of all domains.

@@ -74,7 +74,7 @@ impl Merge {
         }
         for (address, target) in &domain.aliases {
             if let (Some(address), Some(target)) = (self.valid(address), self.valid(target)) {
-                self.state.aliases.entry(address).or_default().insert(target);
+                self.state.aliases.insert(address, BTreeSet::from([target]));
             }
         }
         // Lists of hMailServer have no owners.
@@ -108,9 +108,10 @@ impl Merge {
         state.name.clone_from(&account.name);
         (state.enabled, state.quota_octets) = (account.is_active, account.quota_octets.map(Quota));
         state.password_hash = password_hash.map(|hash| hash.expose().clone());
-        if let Some((to, keep_copy)) = forward {
-            (state.forward, state.keep_copy) = (BTreeSet::from([to]), keep_copy);
-        }
+        (state.forward, state.keep_copy) = match forward {
+            Some((to, keep_copy)) => (BTreeSet::from([to]), keep_copy),
+            None => (BTreeSet::new(), true),
+        };
         Ok(())
     }
 

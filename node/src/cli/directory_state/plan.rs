@@ -81,6 +81,7 @@ pub(super) fn plan(
     wanted: &DirectoryState,
     removal: Removal,
 ) -> anyhow::Result<(Vec<Step>, usize)> {
+    check_not_renamed(current, wanted)?;
     let is_complete = |domain: &DomainName| wanted.domains.contains_key(domain);
     let mut steps = Vec::new();
     // First, since an address may get another use.
@@ -116,6 +117,24 @@ pub(super) fn plan(
         compare(Kind::Settings, &default, &current, &BTreeMap::from([("", settings.clone())]), &mut steps)?;
     }
     Ok((steps, kept.len()))
+}
+
+/// Fails if the files have an account under the address that it had before a rename. Applying them would create an empty
+/// account, and might delete the renamed one.
+fn check_not_renamed(current: &DirectoryState, wanted: &DirectoryState) -> anyhow::Result<()> {
+    for old in wanted.accounts.keys() {
+        if let Some(targets) = current.aliases.get(old)
+            && let (Some(new), 1) = (targets.first(), targets.len())
+            && current.accounts.contains_key(new)
+            && !wanted.accounts.contains_key(new)
+        {
+            bail!(
+                "{old} is an alias of the account {new}, which the files lack: if it was renamed, rename it there too; \
+                 else delete the alias first"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Returns the domains that a state mentions.
@@ -206,6 +225,16 @@ mod tests {
             format!("{} {} {} {fields:?}", step.action.as_str(), step.kind.as_str(), step.name)
         };
         steps.iter().map(line).collect()
+    }
+
+    #[test]
+    fn files_from_before_rename_are_refused() {
+        let current =
+            state("[accounts.\"anna@a.example\"]\n[aliases]\n\"ann@a.example\" = [\"anna@a.example\"]");
+        let wanted = state("[domains.\"a.example\"]\n[accounts.\"ann@a.example\"]");
+        let error =
+            plan(&current, &wanted, Removal { addresses: true, accounts: true }).expect_err("refused");
+        assert!(error.to_string().contains("if it was renamed"), "{error}");
     }
 
     #[test]

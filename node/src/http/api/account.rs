@@ -167,9 +167,8 @@ pub(in crate::http) async fn rename(
     address: ApiPath<Address>,
     given: ApiJson<AccountRename>,
 ) -> ApiResult<Json<WithPropagation<AccountView>>> {
-    let old = load_or_404(&admin, &address.0).await?;
-    let account = admin.directory.rename_account(old.id, &given.0.address).await?;
-    tracing::info!(account = %account.address, old = %old.address, "account renamed");
+    let account = admin.directory.rename_account(&address.0, &given.0.address).await?;
+    tracing::info!(account = %account.address, old = %address.0, "account renamed");
     Ok(admin.changed(AccountView::from(&account)).await)
 }
 
@@ -178,18 +177,19 @@ pub(in crate::http) async fn delete(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&admin, &address.0).await?;
-    delete_unless_held(&admin, &account).await?;
+    check_not_held(&admin, &account).await?;
+    admin.directory.delete_account(account.id).await?;
     tracing::info!(account = %account.address, "account deleted");
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Deletes an account with its mail. Fails if it is under a legal hold.
-pub(super) async fn delete_unless_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
+/// Fails if the account is under a legal hold, and must not be deleted.
+pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
     if admin.mail.hold(account.id).await?.is_some() {
         let address = &account.address;
         return Err(ApiError::invalid(format!(
             "{address} is under a legal hold: an administrator of the server must release it first"
         )));
     }
-    Ok(admin.directory.delete_account(account.id).await?)
+    Ok(())
 }

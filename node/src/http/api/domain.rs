@@ -10,6 +10,7 @@ use sterna_storage::directory::{AdminRole, DkimAlgorithm, DkimKey, Domain, NewDo
 use sterna_storage::types::{Address, DomainName, Timestamp};
 use sterna_storage::{Error, Result};
 
+use super::account::check_not_held;
 use super::relay;
 use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
@@ -203,6 +204,7 @@ pub(in crate::http) async fn delete(
         return Ok(progress_response(async move |_| Ok(deleted)));
     }
     Ok(progress_response(async move |teller| {
+        check_none_held(&admin, &name).await?;
         let accounts = delete_accounts(&admin, &name, &teller).await?;
         delete_empty(&admin, &name, accounts).await
     }))
@@ -219,6 +221,21 @@ async fn delete_empty(
     Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: admin.in_force().await })
 }
 
+/// Fails if an account of the domain is under a legal hold.
+async fn check_none_held(admin: &ApiState, name: &DomainName) -> ApiResult<()> {
+    let mut after = None;
+    loop {
+        let page = admin.directory.accounts(name, after.as_deref(), limits::ADMIN_PAGE_ITEMS).await?;
+        for account in &page.items {
+            check_not_held(admin, account).await?;
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
 /// Deletes all accounts of the domain, reports progress and returns their number.
 async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress) -> ApiResult<u64> {
     let mut deleted = 0;
@@ -228,7 +245,8 @@ async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress)
             return Ok(deleted);
         }
         for account in page.items {
-            super::account::delete_unless_held(admin, &account).await?;
+            check_not_held(admin, &account).await?;
+            admin.directory.delete_account(account.id).await?;
             deleted += 1;
         }
         teller.done(deleted).await;

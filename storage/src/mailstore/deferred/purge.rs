@@ -36,8 +36,8 @@ fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
 }
 
 impl MailStore {
-    // Deletes the messages that were expunged from the mailbox before `cutoff`. Under a legal hold it moves the task to
-    // today instead, so that a mailbox never has more tasks than the restore window has days.
+    // Deletes the messages that were expunged from the mailbox before `cutoff`. A legal hold keeps them, except for uploads
+    // and for records of moved messages. The task is then scheduled again for today, so that old tasks do not pile up.
     pub(super) async fn purge(
         &self,
         day: u32,
@@ -48,15 +48,18 @@ impl MailStore {
         loop {
             let from = range.clone();
             let purge = async |tx: &mut Transaction| {
-                if read_hold(tx, mailbox.account).await?.is_some() {
+                let is_held = read_hold(tx, mailbox.account).await?.is_some();
+                if is_held {
                     schedule_purge(tx, mailbox, now);
-                    return Ok(None);
                 }
                 let kept = tx.range(from.clone(), step(DEFERRED_STEP_MESSAGES)).collect().await?;
                 for (key, value) in &kept {
                     let expunged = unless_damaged(key, ExpungedMessage::decode(value))?;
                     // Those of later days have tasks of their own.
                     let Some(expunged) = expunged.filter(|expunged| expunged.at <= cutoff) else { continue };
+                    if is_held && !expunged.moved {
+                        continue;
+                    }
                     let uid = keys::uid_of(key)?;
                     let owner = Owner::Expunged { mailbox, uid };
                     self.inner.bodies.drop_reference(tx, expunged.message.body, owner);

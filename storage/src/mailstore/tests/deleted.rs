@@ -93,12 +93,14 @@ async fn legal_hold_stops_purge_until_it_ends() {
     let since = store.begin_hold(ACCOUNT, "case 1").await.expect("held").since;
     assert_eq!(store.begin_hold(ACCOUNT, "case 2").await.expect("held").since, since);
     store.delete_mailbox(ACCOUNT, &named("Work")).await.expect("deleted");
+    store.retain(ACCOUNT, inbox, fixture.message("upload", seen()).await).await.expect("uploaded");
     for days in [0, 20, 40, 400] {
         fixture.run_tasks_after(days).await;
         assert_eq!(fixture.restorable(inbox).await, in_inbox, "after {days} days");
         assert_eq!(fixture.restorable(work).await, in_work, "after {days} days");
     }
     assert_eq!(fixture.keys_in(subspace::WORK).await, 2, "one purge for each mailbox");
+    assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 4, "not the upload");
 
     store.end_hold(ACCOUNT).await.expect("ended");
     assert_eq!(store.hold(ACCOUNT).await.expect("read"), None);
