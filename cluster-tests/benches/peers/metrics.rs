@@ -33,7 +33,7 @@ const fn figure(key: &'static str, title: &'static str, unit: &'static str, goal
 const RATE: &str = "messages/s";
 
 /// All figures, in the order of the report.
-pub(crate) const FIGURES: [Figure; 62] = [
+pub(crate) const FIGURES: [Figure; 67] = [
     figure("disk-1", "disk: 4 kB write and fdatasync, 1 thread", "writes/s", Goal::Stated),
     figure("disk-16", "the same, 16 threads", "writes/s", Goal::Stated),
     figure("disk-64", "the same, 64 threads", "writes/s", Goal::Stated),
@@ -65,6 +65,16 @@ pub(crate) const FIGURES: [Figure; 62] = [
     figure("store-all", "STORE for 10,000 messages at once", RATE, Goal::TimesPeer(1.5)),
     figure("store-four", "STORE for single messages, 4 connections", RATE, Goal::TimesPeer(1.5)),
     figure("search", "SEARCH TEXT in 10,000 messages", "ms", Goal::AtMost(10.0)),
+    figure("search-subject", "SEARCH SUBJECT in 10,000 messages", "ms", Goal::AtMostTimesPeer(1.0)),
+    figure("sort", "SORT (SUBJECT) of 10,000 messages", "ms", Goal::AtMostTimesPeer(0.5)),
+    figure("thread", "THREAD REFERENCES of 10,000 messages", "ms", Goal::AtMostTimesPeer(0.5)),
+    figure("crowd-rss", "resident memory with 10,000 TLS connections in IDLE", "MB", Goal::Stated),
+    figure(
+        "crowd-p99",
+        "their notification at 100 deliveries a second, 99th percentile",
+        "ms",
+        Goal::AtMost(1000.0),
+    ),
     figure("idle-p50", "notification in IDLE after the 250, median", "ms", Goal::Stated),
     figure("idle-p99", "the same, 99th percentile", "ms", Goal::AtMost(50.0)),
     figure("memory-plain", "memory per IMAP connection in IDLE, plaintext", "KiB", Goal::AtMost(12.0)),

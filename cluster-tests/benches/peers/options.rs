@@ -11,7 +11,7 @@ use crate::server::PeerKind;
 pub(crate) const USAGE: &str = "\
 cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
-                  cluster config written rss queue million directory (default: all but the last three)
+                  cluster config written rss crowd queue million directory (default: all but the last four)
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating (default: all three)
   --seconds S     duration of each run that is limited by time (default 4)

@@ -83,7 +83,10 @@ impl Imap {
             }
             _ => {}
         }
-        if [&b"* STATUS"[..], b"* SEARCH", b"* CAPABILITY"].iter().any(|start| self.line.starts_with(start)) {
+        if [&b"* STATUS"[..], b"* SEARCH", b"* SORT", b"* THREAD", b"* CAPABILITY"]
+            .iter()
+            .any(|start| self.line.starts_with(start))
+        {
             self.answer = String::from_utf8_lossy(&self.line).into_owned();
         }
         while let Some(octets) = literal(&self.line) {
@@ -111,7 +114,13 @@ impl Imap {
     pub(crate) fn search(&mut self, keys: &str) -> Result<Vec<u32>> {
         self.answer.clear();
         self.command(&format!("UID SEARCH {keys}"))?;
-        Ok(self.answer.split(' ').skip(2).map(str::parse).collect::<Result<_, _>>()?)
+        self.answered_uids()
+    }
+
+    /// Returns the UIDs in the last response to SEARCH, SORT or THREAD.
+    pub(crate) fn answered_uids(&self) -> Result<Vec<u32>> {
+        let words = self.answer.split([' ', '(', ')']).filter(|word| !word.is_empty());
+        Ok(words.skip(2).map(str::parse).collect::<Result<_, _>>()?)
     }
 
     /// Returns whether the server announces this capability.

@@ -5,6 +5,7 @@ mod checks;
 mod cluster;
 mod cold;
 mod config;
+mod crowd;
 mod deliver;
 mod directory;
 mod disk;

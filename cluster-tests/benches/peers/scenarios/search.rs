@@ -1,4 +1,4 @@
-//! SEARCH TEXT in 10,000 messages, for a word that one of them contains.
+//! SEARCH, SORT and THREAD in 10,000 messages.
 
 use std::time::Instant;
 
@@ -11,16 +11,27 @@ use crate::client::text::RARE_WORD;
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     stage.settle();
     let mut session = stage.imap(LARGE_USER)?;
-    session.select("INBOX")?;
-    stage.runs(|stage| {
-        let meter = stage.meter();
-        let began = Instant::now();
-        let found = session.search(&format!("TEXT {RARE_WORD}"))?;
-        let took = began.elapsed().as_secs_f64();
-        if found.len() != 1 {
-            bail!("the word was found in {} messages", found.len());
-        }
-        stage.record("search", took * 1_000.0, meter.read());
-        Ok(())
-    })
+    let all = session.select("INBOX")? as usize;
+    for (key, command, expected) in [
+        ("search", format!("SEARCH TEXT {RARE_WORD}"), 1),
+        ("search-subject", "SEARCH SUBJECT \"message 17 about\"".to_owned(), 1),
+        ("sort", "SORT (SUBJECT) UTF-8 ALL".to_owned(), all),
+        ("thread", "THREAD REFERENCES UTF-8 ALL".to_owned(), all),
+    ] {
+        // Dovecot builds its indexes for the first command of each kind.
+        session.command(&format!("UID {command}"))?;
+        stage.runs(|stage| {
+            let meter = stage.meter();
+            let began = Instant::now();
+            session.command(&format!("UID {command}"))?;
+            let took = began.elapsed().as_secs_f64();
+            let found = session.answered_uids()?.len();
+            if found != expected {
+                bail!("{command} returned {found} messages, not {expected}");
+            }
+            stage.record(key, took * 1_000.0, meter.read());
+            Ok(())
+        })?;
+    }
+    Ok(())
 }
