@@ -59,6 +59,7 @@ check("POST", "/accounts", 201, {"address": bob, "password": "correct horse batt
 check("PATCH", "/accounts/{address}", 200, {"quota_octets": None, "forward": [ann]}, address=bob)
 check("POST", "/accounts/import", 200, [{"address": bob}, {"address": "x@missing.test"}])
 check("PUT", "/accounts/{address}/role", 200, {"domains": ["new.test"]}, address=bob)
+check("POST", "/accounts/{address}/tokens", 201, {"name": "Ansible", "domains": ["new.test"]}, address=bob)
 check("POST", "/aliases", 201, {"address": "all@example.test", "targets": [ann, bob]})
 check("PUT", "/aliases/{address}", 200, [ann], address="all@example.test")
 check("POST", "/groups", 201, {"address": "news@example.test", "list": True, "owners": [ann]})

@@ -91,6 +91,7 @@ def fill(command):
         command("account", "add", account, "--password-stdin", text=PASSWORD + "\n")
     command("alias", "add", "info@example.net", ANN, BOB)
     command("account", "role", BOB, "--domains", "example.net")
+    command("account", "token", BOB, "--add", "sample", "--read-only")
     command("account", "share", BOB, "--with", ANN, "--read-only")
     relay = ("domain", "add", "relay.example", "--relay-to", "mail.relay.example", "--any-recipient")
     wait_for("the newest data format", lambda: command(*relay, check=False).returncode == 0)

@@ -111,7 +111,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that read the wall clock, and why. Stored data expires by the store's own clock
 /// (`docs/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 54] = [
+const WALL_CLOCK: [(&str, &str); 56] = [
     ("storage/src/types/time.rs", "reads it"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),
     ("storage/src/kv/clock/sync.rs", "starts the store's clock"),
@@ -128,6 +128,8 @@ const WALL_CLOCK: [(&str, &str); 54] = [
     ("storage/src/mailstore/commands/append.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/copy_move.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/deleted.rs", "SAVEDATE"),
+    ("node/src/http/api_token.rs", "validity of tokens"),
+    ("node/src/http/api/tokens.rs", "validity of tokens"),
     ("storage/src/mailstore/commands/copy_resealed.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/import.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/replace.rs", "SAVEDATE"),

@@ -258,6 +258,13 @@ pub const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
 /// Levels of elements in the XML file. Each level of folders takes two.
 pub const HMAILSERVER_XML_LEVELS: usize = 256;
 
+// --- Tokens of accounts ---
+
+/// Days for which a token is valid, unless its creator names a number.
+pub const API_TOKEN_DEFAULT_DAYS: u32 = 90;
+/// The longest such time.
+pub const API_TOKEN_MAX_DAYS: u32 = 366;
+
 // --- Deleted mail ---
 
 /// Deleted messages in one page of their list, unless the request names a number.

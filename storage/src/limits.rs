@@ -108,6 +108,8 @@ pub const SINGLE_COMMIT_MESSAGES: usize = 2_000;
 /// Octets that an account may upload in a day, for attachments and the like. They count in no quota until a message
 /// contains them.
 pub const UPLOAD_OCTETS_PER_DAY: u64 = if cfg!(test) { 1000 } else { 4 << 30 };
+/// Tokens of an account for the admin API.
+pub const API_TOKENS: usize = 50;
 /// Maximum length of the reason of a legal hold, in octets.
 pub const HOLD_REASON_OCTETS: usize = 500;
 /// Maximum messages in one step of a larger COPY, or of a MOVE. Their summaries are in memory.

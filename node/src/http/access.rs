@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use sterna_storage::types::{Address, DomainName};
 
-use super::caller::Caller;
+use super::caller::{Caller, Proof};
 use super::error::{ApiError, ApiResult};
 use super::state::ApiState;
 
@@ -45,6 +45,10 @@ impl Access {
         is_read: bool,
     ) -> ApiResult<()> {
         let Some(signed_in) = caller.signed_in() else { return Ok(()) };
+        if signed_in.proof == (Proof::Token { is_read_only: true }) && !is_read {
+            return Err(ApiError::forbidden("this token may only read"));
+        }
+        let is_person = signed_in.proof == Proof::Password;
         let is_allowed = match self {
             Self::Anyone | Self::Everyone => true,
             Self::Server => caller.is_server_admin(),
@@ -56,7 +60,7 @@ impl Access {
             Self::Group => {
                 let address = parameter::<Address>(path, "address")?;
                 let group = admin.directory.group(&address).await?;
-                if group.is_some_and(|group| group.is_owner(&signed_in.account.address)) {
+                if is_person && group.is_some_and(|group| group.is_owner(&signed_in.account.address)) {
                     return Ok(());
                 }
                 return caller.check_domain(admin, address.domain()).await;
@@ -64,7 +68,8 @@ impl Access {
             Self::Address | Self::Account | Self::Own => {
                 let address = parameter::<Address>(path, "address")?;
                 let account = admin.directory.account_by_address(&address).await?;
-                let is_own = account.as_ref().is_some_and(|account| account.id == signed_in.account.id);
+                let is_own =
+                    is_person && account.as_ref().is_some_and(|account| account.id == signed_in.account.id);
                 if is_own && self != Self::Address {
                     return Ok(());
                 }

@@ -1,5 +1,5 @@
 //! Authorization of requests: by the admin token, which is in a file that only the server's own user may read, or by
-//! the session of an account.
+//! the session or a token of an account.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use super::audit::{self, Client};
 use super::caller::Caller;
 use super::error::ApiError;
 use super::extract::ApiPath;
-use super::session;
 use super::state::{AdminToken, ApiState, Entrance};
 use super::types::ProofView;
+use super::{api_token, session};
 use crate::data_folder;
 
 /// Reads the token, or creates one of 256 random bits in a file with mode 0600.
@@ -76,7 +76,7 @@ pub(super) async fn authorize(State(token): State<AdminToken>, request: Request,
     }
 }
 
-/// Identifies the caller: a program with the admin token, or an account that has logged in.
+/// Identifies the caller: a program with a token, or an account that has logged in.
 pub(super) async fn identify(
     State(admin): State<Arc<ApiState>>,
     Extension(entrance): Extension<Entrance>,
@@ -84,9 +84,13 @@ pub(super) async fn identify(
     next: Next,
 ) -> Response {
     if let Some(given) = bearer_token(request.headers()) {
-        return match entrance == Entrance::Private && is_admin_token(given, &admin.token) {
-            true => admit(Caller::Token, request, next).await,
-            false => refuse(&request, "the admin token is wrong"),
+        if entrance == Entrance::Private && is_admin_token(given, &admin.token) {
+            return admit(Caller::Token, request, next).await;
+        }
+        return match api_token::find(&admin, given).await {
+            Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
+            Ok(None) => refuse(&request, "the admin token is wrong, or the token of an account has expired"),
+            Err(error) => error.into_response(),
         };
     }
     match session::find(&admin, request.method(), request.headers()).await {

@@ -29,6 +29,16 @@ pub(in crate::http) struct SignedIn {
     pub(in crate::http) csrf_token: String,
     /// Whether it must set up a second factor before anything else.
     pub(in crate::http) needs_second_factor: bool,
+    pub(in crate::http) proof: Proof,
+}
+
+/// How an account has identified itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::http) enum Proof {
+    /// By its password, which has begun a session.
+    Password,
+    /// By one of its tokens. That only administers: it has none of the rights of the account's owner.
+    Token { is_read_only: bool },
 }
 
 impl Caller {

@@ -8,6 +8,7 @@
 
 mod access;
 mod api;
+mod api_token;
 mod audit;
 mod audit_log;
 pub mod auth;

@@ -22,7 +22,8 @@ use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
 /// Objects with values to compare, by their routes. The first one that a route begins with counts.
-const VIEWS: [&str; 12] = [
+const VIEWS: [&str; 13] = [
+    "/accounts/{address}/tokens",
     "/accounts/{address}/hold",
     "/accounts/{address}/role",
     "/accounts/{address}/shares",

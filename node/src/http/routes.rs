@@ -12,7 +12,7 @@ use super::api::{
     account, account_list, alias, app_password, audit, backups, bodies, checks, cluster, deleted,
     dns_records, domain, domain_alias, group, hold, import, mail_export, mail_import, mailbox, password,
     queue, queue_filter, region, region_merge, relay_recipients, report, role, scripts, search,
-    second_factor, session, settings, share, trace,
+    second_factor, session, settings, share, tokens, trace,
 };
 use super::auth;
 use super::openapi::describe::{Described, Description};
@@ -83,6 +83,7 @@ pub(super) fn table() -> Vec<Route> {
     table.extend(queue());
     table.extend(server());
     table.extend(app_passwords());
+    table.extend(api_tokens());
     table.extend(second_factors());
     table.extend(mail());
     table.extend(deleted_mail());
@@ -284,6 +285,16 @@ fn app_passwords() -> [Route; 3] {
         get(all, Account, "Lists passwords of single programs", app_password::list),
         post(all, Own, "Creates a password for a program", app_password::create),
         delete(one, Account, "Deletes the password of a program", app_password::delete),
+    ]
+}
+
+fn api_tokens() -> [Route; 3] {
+    use Access::{Account, Own};
+    let all = "/accounts/{address}/tokens";
+    [
+        get(all, Account, "Lists tokens for this API", tokens::list),
+        post(all, Own, "Creates a token for this API", tokens::create),
+        delete("/accounts/{address}/tokens/{id}", Account, "Deletes a token for this API", tokens::delete),
     ]
 }
 

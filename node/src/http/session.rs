@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_storage::directory::{Account, WebSession};
 use sterna_storage::types::{AccountId, Timestamp};
 
-use super::caller::SignedIn;
+use super::caller::{Proof, SignedIn};
 use super::error::{ApiError, ApiResult};
 use super::state::ApiState;
 use crate::limits;
@@ -83,7 +83,7 @@ pub(in crate::http) async fn start(
     let role = admin.directory.admin_role(account.id).await?;
     let csrf_token = secret.csrf_token();
     let needs_second_factor = needs_second_factor(admin, &account).await?;
-    Ok((secret, SignedIn { account, role, session, csrf_token, needs_second_factor }))
+    Ok((secret, SignedIn { account, role, session, csrf_token, needs_second_factor, proof: Proof::Password }))
 }
 
 /// Returns the account that has sent the request; `None` without a valid session. A request that changes something must
@@ -112,11 +112,11 @@ pub(super) async fn find(
     }
     let role = admin.directory.admin_role(account.id).await?;
     let needs_second_factor = needs_second_factor(admin, &account).await?;
-    Ok(Some(SignedIn { account, role, session, csrf_token, needs_second_factor }))
+    Ok(Some(SignedIn { account, role, session, csrf_token, needs_second_factor, proof: Proof::Password }))
 }
 
 /// Returns whether the account lacks a second factor that its domain requires.
-async fn needs_second_factor(admin: &ApiState, account: &Account) -> ApiResult<bool> {
+pub(super) async fn needs_second_factor(admin: &ApiState, account: &Account) -> ApiResult<bool> {
     let domain = admin.directory.domain_by_id(account.domain).await?;
     Ok(!account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor))
 }
@@ -126,6 +126,6 @@ pub(in crate::http) fn password_mark(account: &Account) -> [u8; 16] {
     short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
 }
 
-fn short_hash(octets: &[u8]) -> [u8; 16] {
+pub(super) fn short_hash(octets: &[u8]) -> [u8; 16] {
     *blake3::hash(octets).as_bytes().first_chunk().expect("32 octets hold 16")
 }

@@ -142,6 +142,7 @@ impl Directory {
             tx.clear(keys::admin_role(id));
             tx.clear_range(keys::web_sessions(id));
             tx.clear_range(keys::app_passwords(id));
+            tx.clear_range(keys::api_tokens(id));
             tx.clear(keys::second_factor(id));
             let touched = CacheKey::Address(domain, keys::folded(address.local_part()));
             let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };

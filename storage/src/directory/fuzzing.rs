@@ -4,6 +4,7 @@
 use bytes::Bytes;
 
 use super::admin_role::AdminRoleRecord;
+use super::api_token::ApiToken;
 use super::app_password::AppPasswordRecord;
 use super::change_log::Change;
 use super::group::GroupRecord;
@@ -36,6 +37,9 @@ pub(crate) const CHECKS: &[Check] = &[
     record::<GroupMemberRecord>,
     record::<SecondFactorRecord>,
 ];
+
+/// Check of the tokens for the admin API.
+pub(crate) const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))

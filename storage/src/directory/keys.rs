@@ -30,6 +30,7 @@ const MAIL_SECRET: u8 = b'k';
 const ADMIN_ROLE: u8 = b'r';
 const WEB_SESSION: u8 = b'w';
 const APP_PASSWORD: u8 = b'p';
+const API_TOKEN: u8 = b'T';
 const SECOND_FACTOR: u8 = b'o';
 const GROUP: u8 = b'g';
 const GROUP_MEMBER: u8 = b'G';
@@ -228,6 +229,16 @@ pub(super) fn app_password(account: AccountId, id: [u8; 16]) -> Bytes {
 /// The app passwords of an account.
 pub(super) fn app_passwords(account: AccountId) -> KeyRange {
     rest_of(writer(APP_PASSWORD).u64(account.0).finish(), None)
+}
+
+/// Key of a token for the admin API.
+pub(super) fn api_token(account: AccountId, id: [u8; 16]) -> Bytes {
+    writer(API_TOKEN).u64(account.0).fixed(&id).finish()
+}
+
+/// Keys of all such tokens of an account.
+pub(super) fn api_tokens(account: AccountId) -> KeyRange {
+    rest_of(writer(API_TOKEN).u64(account.0).finish(), None)
 }
 
 /// The app passwords of all accounts after the given key.

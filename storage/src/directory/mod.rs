@@ -13,6 +13,7 @@ mod account;
 mod account_notifier;
 mod admin_role;
 mod alias;
+mod api_token;
 mod app_password;
 mod cache;
 mod cache_invalidator;
@@ -43,6 +44,7 @@ mod web_session;
 
 pub use account::NewAccount;
 pub use admin_role::AdminRole;
+pub use api_token::ApiToken;
 pub use app_password::AppPassword;
 pub use create_accounts::AccountCreation;
 pub use domain::NewDomain;

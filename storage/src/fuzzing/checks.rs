@@ -20,6 +20,7 @@ pub fn all_checks() -> Vec<Check> {
         backup::fuzzing::CHECKS,
         mailstore::fuzzing::INDEX_CHECKS,
         mailstore::fuzzing::HOLD_CHECKS,
+        directory::fuzzing::TOKEN_CHECKS,
     ]
     .concat()
 }

@@ -79,6 +79,8 @@ pub enum AccountCommand {
     /// Show or change what an account may administer, in the console and by the API. Without an address: list all
     /// administrators
     Role(RoleArguments),
+    /// List, create or delete tokens, with which programs use the admin API in the name of an administrator
+    Token(TokenArgs),
     /// Share an account's mailboxes with a user, or change the user's rights
     Share(ShareArgs),
     /// List the accounts that may use an account's mailboxes
@@ -127,6 +129,28 @@ pub enum AccountCommand {
         #[arg(long)]
         yes: bool,
     },
+}
+
+/// `sterna account token`
+#[derive(Debug, Args)]
+pub struct TokenArgs {
+    /// Address of the account
+    pub address: Address,
+    /// Create a token with this name, and print it
+    #[arg(long, value_name = "NAME", conflicts_with = "remove")]
+    pub add: Option<String>,
+    /// Days for which it is valid, at most 366. Default: 90
+    #[arg(long, requires = "add")]
+    pub days: Option<u32>,
+    /// Let it change nothing
+    #[arg(long, requires = "add")]
+    pub read_only: bool,
+    /// Let it administer only these domains
+    #[arg(long, requires = "add", num_args = 1.., value_delimiter = ',', value_name = "DOMAIN")]
+    pub domains: Option<Vec<DomainName>>,
+    /// Delete the token with this id
+    #[arg(long, value_name = "ID")]
+    pub remove: Option<String>,
 }
 
 /// `sterna account undelete`

@@ -21,7 +21,9 @@ mod settings;
 mod sieve;
 mod trace;
 
-pub use account::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, ShareArgs, UndeleteArgs};
+pub use account::{
+    AccountChanges, AccountCommand, PasswordSource, RoleArguments, ShareArgs, TokenArgs, UndeleteArgs,
+};
 pub use alias::AliasCommand;
 pub use apply::ApplyArgs;
 pub use audit::AuditArgs;

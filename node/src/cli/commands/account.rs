@@ -8,10 +8,10 @@ use sterna_storage::types::Address;
 
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
-use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments};
+use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, TokenArgs};
 use crate::cli::output::{Column, cell};
 use crate::cli::password::{self, PasswordInput};
-use crate::http::types::{AccountChange, AccountRename, NewAccountView, RoleView};
+use crate::http::types::{AccountChange, AccountRename, NewAccountView, NewApiTokenView, RoleView};
 
 const ACCOUNT_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),
@@ -25,6 +25,14 @@ const ADMINISTRATOR_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),
     ("SERVER", |item| cell(&item["role"], "server")),
     ("DOMAINS", |item| cell(&item["role"], "domains")),
+];
+
+const TOKEN_COLUMNS: &[Column] = &[
+    ("ID", |item| cell(item, "id")),
+    ("NAME", |item| cell(item, "name")),
+    ("EXPIRES", |item| cell(item, "expires")),
+    ("READ ONLY", |item| cell(item, "read_only")),
+    ("DOMAINS", |item| cell(item, "domains")),
 ];
 
 pub(super) fn at_account(address: &Address) -> String {
@@ -65,6 +73,7 @@ impl ApiCommands {
                 self.set_temporary_password(&address, remove).await
             }
             AccountCommand::Role(arguments) => self.role(arguments).await,
+            AccountCommand::Token(arguments) => self.api_token(arguments).await,
             AccountCommand::Share(arguments) => self.share(arguments).await,
             AccountCommand::Shares { address, repair } => self.shares(&address, repair).await,
             AccountCommand::SecondFactor { address, remove } => {
@@ -101,6 +110,21 @@ impl ApiCommands {
         let role = RoleView { server, domains };
         let changed = self.client.call(Method::PUT, &path, Some(&role)).await?;
         self.changed(&format!("The role of {address} is changed."), &changed)
+    }
+
+    async fn api_token(&self, arguments: TokenArgs) -> anyhow::Result<()> {
+        let TokenArgs { address, add, days, read_only, domains, remove } = arguments;
+        let path = format!("{}/tokens", at_account(&address));
+        if let Some(name) = add {
+            let new = NewApiTokenView { name, days, read_only, domains };
+            let made = self.client.call(Method::POST, &path, Some(&new)).await?;
+            self.changed(&format!("Valid until {}: {}", cell(&made, "expires"), cell(&made, "token")), &made)
+        } else if let Some(id) = remove {
+            let result = self.client.delete(&format!("{path}/{}", percent_encode(id))).await?;
+            self.changed("The token is deleted.", &result)
+        } else {
+            Ok(self.output.table(&self.client.list_all(&path).await?, TOKEN_COLUMNS)?)
+        }
     }
 
     /// Asks whether to delete the account, if a person can answer.

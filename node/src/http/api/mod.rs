@@ -35,5 +35,6 @@ pub(in crate::http) mod second_factor;
 pub(in crate::http) mod session;
 pub(in crate::http) mod settings;
 pub(in crate::http) mod share;
+pub(super) mod tokens;
 pub(in crate::http) mod trace;
 mod trace_scope;

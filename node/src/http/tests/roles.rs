@@ -77,6 +77,8 @@ const OWN: &[&str] = &[
     "GET /accounts/{address}/groups",
     "GET /accounts/{address}/role",
     "GET /accounts/{address}/app-passwords",
+    "GET /accounts/{address}/tokens",
+    "DELETE /accounts/{address}/tokens/{id}",
     "GET /accounts/{address}/second-factor",
     "DELETE /accounts/{address}/second-factor",
     "DELETE /accounts/{address}/app-passwords/{id}",
@@ -94,6 +96,7 @@ const OWN: &[&str] = &[
 const PRIVATE: &[&str] = &[
     "PUT /accounts/{address}/password",
     "POST /accounts/{address}/app-passwords",
+    "POST /accounts/{address}/tokens",
     "POST /accounts/{address}/second-factor",
     "PUT /accounts/{address}/second-factor",
     "GET /accounts/{address}/mailboxes",
@@ -259,6 +262,68 @@ async fn each_route_requires_its_role() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn token_has_only_rights_of_scope_and_account() {
+    let server = Server::with_roles().await;
+    let tokens = "/accounts/root@b.example/tokens";
+    let create = async |scope: Value| {
+        let made = server.ok(Method::POST, tokens, scope).await;
+        (made["token"].as_str().expect("text").to_owned(), made["id"].as_str().expect("text").to_owned())
+    };
+    let status = async |token: &str, method: Method, path: &str| {
+        let body = if method == Method::GET { String::new() } else { json!({ "name": "new" }).to_string() };
+        server.raw(method, &format!("/v1{path}"), Some(token), body).await.0.as_u16()
+    };
+    let (whole, id) = create(json!({ "name": "all" })).await;
+    let (reader, _) = create(json!({ "name": "reader", "read_only": true })).await;
+    let (scoped, _) = create(json!({ "name": "one domain", "domains": ["a.example"] })).await;
+    for (method, path, expected) in [
+        (Method::GET, "/settings", [200, 200, 403]),
+        (Method::GET, "/accounts/user@a.example", [200, 200, 200]),
+        (Method::PATCH, "/accounts/user@a.example", [200, 403, 200]),
+        (Method::PATCH, "/accounts/other@b.example", [200, 403, 403]),
+        (Method::GET, "/accounts/root@b.example/scripts", [200, 200, 403]),
+        (Method::GET, "/accounts/root@b.example/mailboxes", [403; 3]),
+        (Method::POST, "/accounts/root@b.example/app-passwords", [403; 3]),
+        (Method::POST, tokens, [403; 3]),
+    ] {
+        for (token, expected) in [&whole, &reader, &scoped].into_iter().zip(expected) {
+            assert_eq!(status(token, method.clone(), path).await, expected, "{method} {path}");
+        }
+    }
+    let listed = server.ok(Method::GET, tokens, Value::Null).await.to_string();
+    assert!(listed.contains("one domain") && !listed.contains(&whole), "{listed}");
+
+    server.ok(Method::DELETE, &format!("{tokens}/{id}"), Value::Null).await;
+    assert_eq!(status(&whole, Method::GET, "/settings").await, 401);
+    server.ok(Method::PUT, "/accounts/root@b.example/role", json!({ "domains": ["b.example"] })).await;
+    assert_eq!(status(&scoped, Method::GET, "/accounts/user@a.example").await, 403);
+    assert_eq!(status(&reader, Method::GET, "/accounts/other@b.example").await, 200);
+    server.ok(Method::PATCH, "/accounts/root@b.example", json!({ "enabled": false })).await;
+    assert_eq!(status(&reader, Method::GET, "/accounts/other@b.example").await, 401);
+}
+
+#[tokio::test]
+async fn expired_token_is_refused() {
+    let server = Server::with_roles().await;
+    let root = "root@b.example".parse().expect("an address");
+    let root = server.admin.directory.account_by_address(&root).await.expect("read").expect("exists");
+    let now = sterna_storage::types::Timestamp::now();
+    for (expires, expected) in [(now, 401), (now.plus(std::time::Duration::from_secs(3600)), 200)] {
+        let (text, id) = crate::http::api_token::generate(root.id);
+        let token = sterna_storage::directory::ApiToken {
+            id,
+            name: "one".into(),
+            created: now,
+            expires,
+            is_read_only: false,
+            domains: None,
+        };
+        server.admin.directory.put_api_token(root.id, &token).await.expect("stored");
+        assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);
+    }
 }
 
 #[tokio::test]

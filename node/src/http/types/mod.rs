@@ -1,8 +1,9 @@
-//! JSON types of the API. No response contains a secret, except for a new join token. Octets and milliseconds
+//! JSON types of the API. No response contains a secret, except for one that was just created. Octets and milliseconds
 //! are numbers.
 
 mod account;
 mod alias;
+mod api_token;
 mod app_password;
 mod audit;
 mod backups;
@@ -36,6 +37,7 @@ pub use account::{
     AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, NewAccountView, PasswordChange,
 };
 pub use alias::{AliasView, ResolutionView};
+pub use api_token::{ApiTokenView, NewApiTokenReply, NewApiTokenView};
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
 pub use audit::{AuditQuery, AuditValueView, AuditView};
 pub use backups::{

@@ -1,0 +1,92 @@
+//! Handlers for the tokens of an account.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use axum::Json;
+use sterna_storage::directory::{AdminRole, ApiToken};
+use sterna_storage::types::{Address, Timestamp};
+
+use super::account::load_or_404;
+use crate::http::api_token::generate;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::reply::Created;
+use crate::http::state::{ApiState, Context};
+use crate::http::types::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView};
+use crate::limits;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+pub(in crate::http) async fn list(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<ApiTokenView>>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let mut items = Vec::new();
+    for token in admin.directory.api_tokens(account.id).await? {
+        items.push(view(&admin, token).await?);
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+/// Creates a token. Only this response contains it.
+pub(in crate::http) async fn create(
+    admin: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    given: ApiJson<NewApiTokenView>,
+) -> ApiResult<Created<NewApiTokenReply>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let NewApiTokenView { name, days, read_only: is_read_only, domains: names } = given.0;
+    let days = days.unwrap_or(limits::API_TOKEN_DEFAULT_DAYS);
+    if !(1..=limits::API_TOKEN_MAX_DAYS).contains(&days) {
+        return Err(ApiError::invalid(format!("days: from 1 to {}", limits::API_TOKEN_MAX_DAYS)));
+    }
+    let mut domains = names.as_ref().map(|_| BTreeSet::new());
+    for name in names.iter().flatten() {
+        caller.check_domain(&admin, name).await?;
+        domains.get_or_insert_default().insert(super::domain::load_or_404(&admin, name).await?.id);
+    }
+    let ((token, id), created) = (generate(account.id), Timestamp::now());
+    let new = ApiToken { id, name, created, expires: created.plus(DAY * days), is_read_only, domains };
+    if !new.restrict(admin.directory.admin_role(account.id).await?).is_any() {
+        return Err(ApiError::invalid(
+            "the token could administer nothing: the account needs a role for that",
+        ));
+    }
+    admin.directory.put_api_token(account.id, &new).await?;
+    tracing::info!(account = %account.address, name = new.name, "API token created");
+    Ok(Created(Json(NewApiTokenReply { token, view: view(&admin, new).await? })))
+}
+
+pub(in crate::http) async fn delete(
+    admin: Context,
+    path: ApiPath<(Address, String)>,
+) -> ApiResult<Json<Empty>> {
+    let (address, id) = path.0;
+    let account = load_or_404(&admin, &address).await?;
+    let tokens = admin.directory.api_tokens(account.id).await?;
+    let token =
+        tokens.iter().find(|token| shown_id(token) == id).ok_or_else(|| ApiError::not_found("this token"))?;
+    admin.directory.delete_api_token(account.id, token.id).await?;
+    tracing::info!(account = %account.address, name = token.name, "API token deleted");
+    Ok(Json(Empty {}))
+}
+
+fn shown_id(token: &ApiToken) -> String {
+    format!("{:032x}", u128::from_be_bytes(token.id))
+}
+
+async fn view(admin: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
+    let id = shown_id(&token);
+    let ApiToken { name, created, expires, is_read_only: read_only, domains, .. } = token;
+    let domains = match domains {
+        Some(domains) => {
+            Some(RoleView::new(&admin.directory, &AdminRole { server: false, domains }).await?.domains)
+        }
+        None => None,
+    };
+    Ok(ApiTokenView { id, name, created, expires, read_only, domains })
+}

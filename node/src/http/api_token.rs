@@ -1,0 +1,42 @@
+//! Tokens of accounts as programs send them: `sterna_`, the id of the account, `.`, and a secret.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sterna_storage::directory::WebSession;
+use sterna_storage::types::{AccountId, Timestamp};
+
+use super::caller::{Proof, SignedIn};
+use super::error::ApiResult;
+use super::session::{needs_second_factor, short_hash};
+use super::state::ApiState;
+
+/// Lets scanners for leaked secrets recognize a token.
+const PREFIX: &str = "sterna_";
+
+/// Returns the text of a new token, and its id.
+pub(in crate::http) fn generate(account: AccountId) -> (String, [u8; 16]) {
+    let secret: [u8; 32] = rand::random();
+    (format!("{PREFIX}{}.{}", account.0, URL_SAFE_NO_PAD.encode(secret)), short_hash(&secret))
+}
+
+fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
+    let (account, secret) = text.strip_prefix(PREFIX)?.split_once('.')?;
+    Some((AccountId(account.parse().ok()?), short_hash(&URL_SAFE_NO_PAD.decode(secret).ok()?)))
+}
+
+/// Returns the account of a token, with the rights of the token; `None` unless it is valid.
+pub(super) async fn find(admin: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
+    let Some((account, id)) = parse(text) else { return Ok(None) };
+    let token = admin.directory.api_token(account, id).await?;
+    let Some(token) = token.filter(|token| token.expires > Timestamp::now()) else { return Ok(None) };
+    let account = admin.directory.account_of_enabled_domain(account).await?.found;
+    let Some(account) = account.filter(|account| account.may_log_in()) else { return Ok(None) };
+    Ok(Some(SignedIn {
+        role: token.restrict(admin.directory.admin_role(account.id).await?),
+        needs_second_factor: needs_second_factor(admin, &account).await?,
+        account,
+        session: WebSession { id, created: token.created, expires: token.expires, password_mark: [0; 16] },
+        csrf_token: String::new(),
+        proof: Proof::Token { is_read_only: token.is_read_only },
+    }))
+}

@@ -1,0 +1,97 @@
+//! Tokens with which programs use the admin API in the name of an account.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::account::check_exists;
+use super::admin_role::AdminRole;
+use super::keys;
+use super::store::{Directory, encode_bounded};
+use crate::kv::RangeOptions;
+use crate::kv::record::Record;
+use crate::types::{AccountId, DomainId, Timestamp};
+use crate::{Error, Result, limits};
+
+/// A token, without its secret. Stored: new fields go to the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiToken {
+    /// Hash of the secret.
+    pub id: [u8; 16],
+    /// Name that its owner has chosen.
+    pub name: String,
+    /// When it was created, by the wall clock.
+    pub created: Timestamp,
+    /// Until when it is valid, by the wall clock.
+    pub expires: Timestamp,
+    /// Whether it may change nothing.
+    pub is_read_only: bool,
+    /// The only domains that it may administer; `None`: all that the account may.
+    pub domains: Option<BTreeSet<DomainId>>,
+}
+
+impl Record for ApiToken {
+    const VERSION: u8 = 1;
+}
+
+impl ApiToken {
+    /// Returns what the token may do of that which its account may do now.
+    pub fn restrict(&self, role: AdminRole) -> AdminRole {
+        let Some(domains) = &self.domains else { return role };
+        let allowed = domains.iter().filter(|domain| role.server || role.domains.contains(domain));
+        AdminRole { server: false, domains: allowed.copied().collect() }
+    }
+}
+
+impl Directory {
+    /// Stores a token, and removes those of the account that have expired. `Invalid` (name), `TooLarge` (too many).
+    pub async fn put_api_token(&self, account: AccountId, token: &ApiToken) -> Result<()> {
+        let name = &token.name;
+        if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
+            return Err(Error::Invalid("a token needs a name without control characters".into()));
+        }
+        let value = encode_bounded(token)?;
+        let write = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, account).await?;
+            let mut others = 0;
+            for (key, value) in tx.range(keys::api_tokens(account), RangeOptions::default()).collect().await?
+            {
+                match ApiToken::decode(&value)? {
+                    other if other.expires <= token.created => tx.clear(key),
+                    other => others += usize::from(other.id != token.id),
+                }
+            }
+            if others >= limits::API_TOKENS {
+                return Err(Error::TooLarge(format!("more than {} tokens", limits::API_TOKENS).into()));
+            }
+            tx.set(keys::api_token(account, token.id), value.clone());
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Lists the tokens of an account, oldest first. Some may have expired.
+    pub async fn api_tokens(&self, account: AccountId) -> Result<Vec<ApiToken>> {
+        let stored = self.uncached_source().values(keys::api_tokens(account), limits::API_TOKENS).await?;
+        let mut tokens: Vec<ApiToken> =
+            stored.iter().map(|value| ApiToken::decode(value)).collect::<Result<_>>()?;
+        tokens.sort_by_key(|token| token.created);
+        Ok(tokens)
+    }
+
+    /// Returns a token, which may have expired. While the directory database is unavailable, it is read in the local
+    /// replica.
+    pub async fn api_token(&self, account: AccountId, id: [u8; 16]) -> Result<Option<ApiToken>> {
+        let value = self.uncached_source().value(&keys::api_token(account, id)).await?;
+        value.map(|value| ApiToken::decode(&value)).transpose()
+    }
+
+    /// Deletes a token, if it exists.
+    pub async fn delete_api_token(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
+        let delete = self.shared.database.run_idempotent(async |tx| {
+            tx.clear(keys::api_token(account, id));
+            Ok(())
+        });
+        delete.await
+    }
+}
