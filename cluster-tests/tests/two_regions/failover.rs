@@ -28,10 +28,10 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     (fault.begin)(world);
     if fault.holds_mail {
         wait_within(2 * TIMEOUT, "held mail", || (world.north.held() >= MESSAGES as u64 / 2).then_some(()));
-    } else {
-        // About 20 seconds: longer than the timeouts between nodes.
-        load.wait_for_more(10 * MESSAGES);
     }
+    // About 20 seconds: longer than the timeouts between nodes. A sender that is still connected to the backup region
+    // has mail held there within a second.
+    load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
     let (sent, healed) = (load.count(), Instant::now());
