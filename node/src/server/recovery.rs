@@ -57,7 +57,11 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
         AccountAfterLoss::Intact => return Ok(()),
         AccountAfterLoss::Deleted => {
             tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
-            stores.directory.delete_account(account.id).await
+            // The directory may have lost the release of a hold too.
+            match stores.directory.mark_held(account.id, false).await {
+                Ok(()) => stores.directory.delete_account(account.id).await,
+                failed => failed,
+            }
         }
         AccountAfterLoss::Missing => {
             tracing::warn!(account = %account.address, "mailboxes lost, creating the default ones");
@@ -89,6 +93,7 @@ mod tests {
         let bob = stores.directory.create_account(new("bob@a.example"), async |_, _| Ok(())).await;
         let bob = bob.expect("made").id;
         let cai = stores.directory.create_account(new("cai@a.example"), made).await.expect("made").id;
+        stores.directory.mark_held(cai, true).await.expect("marked");
         stores.mail.delete_account(cai).await.expect("deleted");
         skip_lost_ids(&stores).await.expect("nothing was lost");
         assert!(stores.mail.mailboxes(bob).await.is_err());

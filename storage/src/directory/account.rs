@@ -126,14 +126,31 @@ impl Directory {
         self.account(id).await?.ok_or_else(missing)
     }
 
+    /// Marks an account as under a legal hold, or removes the mark. The hold itself is in the mail store, which a
+    /// transaction of the directory cannot read. `NotFound`.
+    pub async fn mark_held(&self, id: AccountId, is_held: bool) -> Result<()> {
+        let mark = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, id).await?;
+            match is_held {
+                true => tx.set(keys::held(id), bytes::Bytes::new()),
+                false => tx.clear(keys::held(id)),
+            }
+            Ok(())
+        });
+        mark.await
+    }
+
     /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until then [`Directory::deleted_accounts`] returns the account.
+    /// later. Until then [`Directory::deleted_accounts`] returns the account. `Invalid` after [`Directory::mark_held`].
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let missing = || Error::NotFound(format!("account {id}").into());
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let account: Account = AccountRecord::decode(&value)?.into();
             let (domain, address) = (account.domain, account.address);
+            if tx.get(&keys::held(id)).await?.is_some() {
+                return Err(held_error(&address));
+            }
             tx.clear(keys::account(id));
             tx.clear(keys::address_of(domain, &address));
             tx.clear(keys::member(domain, id));
@@ -144,6 +161,7 @@ impl Directory {
             tx.clear_range(keys::app_passwords(id));
             tx.clear_range(keys::api_tokens(id));
             tx.clear(keys::second_factor(id));
+            tx.clear_range(keys::former_addresses(id));
             let touched = CacheKey::Address(domain, keys::folded(address.local_part()));
             let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
             tx.set(keys::deleted_account(id), DeletedAccountRecord::from(&deleted).encode());
@@ -200,6 +218,9 @@ impl Directory {
             .database
             .run(async |tx| {
                 tx.clear(keys::deleted_account(id));
+                // An older release deletes an account without these.
+                tx.clear(keys::held(id));
+                tx.clear_range(keys::former_addresses(id));
                 Ok(())
             })
             .await
@@ -258,6 +279,13 @@ pub(super) async fn check_exists(tx: &mut Transaction, account: AccountId) -> Re
         Some(_) => Ok(()),
         None => Err(Error::NotFound(format!("account {account}").into())),
     }
+}
+
+/// Returns the error for the deletion of an account that is under a legal hold.
+pub fn held_error(address: &Address) -> Error {
+    let text =
+        format!("{address} is under a legal hold: an administrator of the server must release it first");
+    Error::Invalid(text.into())
 }
 
 fn taken(address: &Address) -> Error {

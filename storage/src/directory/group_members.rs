@@ -177,6 +177,35 @@ impl Directory {
         Ok(removed.into_inner())
     }
 
+    /// Gives a member another address, also in a full group. If that is a member already, only the old one is removed.
+    pub(super) async fn replace_group_member(
+        &self,
+        group: &AddressGroup,
+        old: &Address,
+        new: &Address,
+    ) -> Result<()> {
+        let secret = self.mail_secret().await?;
+        let member = |address: &Address| keys::group_member(group.domain, group.id, &address.lookup_key());
+        let token = |address: &Address| {
+            keys::group_token(group.domain, group.id, MemberToken::new(&secret, group, address).as_str())
+        };
+        let write = self.shared.database.run_idempotent(async |tx| {
+            let group = group_in(tx, group).await?;
+            let Some(value) = tx.get(&member(old)).await? else { return Ok(()) };
+            tx.clear(member(old));
+            tx.clear(token(old));
+            if tx.get(&member(new)).await?.is_some() {
+                set_members(tx, &group, group.members.saturating_sub(1));
+                return Ok(());
+            }
+            let record = GroupMemberRecord { address: new.clone(), ..GroupMemberRecord::decode(&value)? };
+            tx.set(member(new), encode_bounded(&record)?);
+            tx.set(token(new), new.lookup_key().into_bytes());
+            Ok(())
+        });
+        write.await
+    }
+
     /// Lists the members of a group, sorted by address, starting after `after`.
     pub async fn group_members(
         &self,

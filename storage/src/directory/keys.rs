@@ -35,6 +35,8 @@ const SECOND_FACTOR: u8 = b'o';
 const GROUP: u8 = b'g';
 const GROUP_MEMBER: u8 = b'G';
 const GROUP_TOKEN: u8 = b'h';
+const HELD: u8 = b'H';
+const FORMER_ADDRESS: u8 = b'R';
 
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
@@ -249,6 +251,21 @@ pub(super) fn all_app_passwords(after: Option<Bytes>) -> KeyRange {
 /// The second factor of an account.
 pub(super) fn second_factor(account: AccountId) -> Bytes {
     writer(SECOND_FACTOR).u64(account.0).finish()
+}
+
+/// Marks an account as under a legal hold.
+pub(super) fn held(account: AccountId) -> Bytes {
+    writer(HELD).u64(account.0).finish()
+}
+
+/// An address that an account had before a rename. The value is empty once no group has it any more.
+pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
+    writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
+}
+
+/// All such addresses of an account.
+pub(super) fn former_addresses(account: AccountId) -> KeyRange {
+    rest_of(writer(FORMER_ADDRESS).u64(account.0).finish(), None)
 }
 
 /// A group's record.

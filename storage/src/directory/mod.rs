@@ -42,7 +42,7 @@ mod store;
 mod tests;
 mod web_session;
 
-pub use account::NewAccount;
+pub use account::{NewAccount, held_error};
 pub use admin_role::AdminRole;
 pub use api_token::ApiToken;
 pub use app_password::AppPassword;

@@ -3,11 +3,13 @@
 
 use std::sync::Arc;
 
-use super::account::{check, claim_address};
+use bytes::Bytes;
+
+use super::account::{check, check_exists, claim_address};
 use super::app_password::{AppPassword, AppPasswordRecord};
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
-use super::group::AddressGroup;
+use super::group::{AddressGroup, contains};
 use super::keys;
 use super::model::{Account, Alias};
 use super::records::{AccountRecord, AddressRecord};
@@ -16,6 +18,9 @@ use crate::kv::record::Record;
 use crate::kv::{RangeOptions, Transaction};
 use crate::types::{AccountId, Address};
 use crate::{Error, Result, limits};
+
+/// Value of [`keys::former_address`] while groups may still have the address.
+const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new address is
@@ -36,13 +41,25 @@ impl Directory {
             }
         };
         let account = self.account_by_address(new).await?.ok_or_else(missing)?;
-        if old.lookup_key() != new.lookup_key() {
+        if old.lookup_key() == new.lookup_key() {
+            return Ok(account);
+        }
+        // Without this key the alias is an ordinary one.
+        let (former, database) = (keys::former_address(account.id, &old), &self.shared.database);
+        let progress = database.run(async |tx| tx.get(&former).await).await?;
+        if progress.ok_or_else(missing)? == UNFINISHED {
             self.replace_in_groups(&old, new).await?;
+            let finish = database.run_idempotent(async |tx| {
+                check_exists(tx, account.id).await?;
+                tx.set(former.clone(), Bytes::new());
+                Ok(())
+            });
+            finish.await?;
         }
         Ok(account)
     }
 
-    async fn change_address(&self, id: AccountId, new: &Address) -> Result<()> {
+    pub(super) async fn change_address(&self, id: AccountId, new: &Address) -> Result<()> {
         let missing = || Error::NotFound(format!("account {id}").into());
         self.change(async |tx| {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
@@ -97,7 +114,7 @@ impl Directory {
         if group.is_owner(old) || group.is_named_sender(old) {
             let replace = |group: &mut AddressGroup| {
                 for list in [&mut group.owners, &mut group.named_senders] {
-                    if list.iter().any(|address| address.lookup_key() == old.lookup_key()) {
+                    if contains(list, old) {
                         list.retain(|address| {
                             ![old.lookup_key(), new.lookup_key()].contains(&address.lookup_key())
                         });
@@ -108,8 +125,7 @@ impl Directory {
             self.update_group(&group.address, replace).await?;
         }
         if self.is_group_member(group, old).await? {
-            self.add_group_members(&group.address, std::slice::from_ref(new)).await?;
-            self.remove_group_members(&group.address, std::slice::from_ref(old)).await?;
+            self.replace_group_member(group, old, new).await?;
         }
         Ok(())
     }
@@ -128,6 +144,8 @@ async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) ->
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
     let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
     tx.set(keys::address_of(domain, old), encode_bounded(&AddressRecord::from(&alias))?);
+    tx.set(keys::former_address(account.id, old), UNFINISHED);
+    tx.clear(keys::former_address(account.id, new));
     Ok([claimed, CacheKey::Address(domain, keys::folded(old.local_part()))])
 }
 

@@ -6,7 +6,7 @@ use axum::Json;
 use sterna_gateway::login::StoredPassword;
 use sterna_gateway::login::password::is_usable_hash;
 use sterna_storage::Result;
-use sterna_storage::directory::{Account, NewAccount, TemporaryPassword};
+use sterna_storage::directory::{Account, NewAccount, TemporaryPassword, held_error};
 use sterna_storage::mailstore::Usage;
 use sterna_storage::types::{Address, DomainName, Secret, Timestamp};
 
@@ -183,13 +183,11 @@ pub(in crate::http) async fn delete(
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Fails if the account is under a legal hold, and must not be deleted.
+/// Fails if the account is under a legal hold. The directory checks its own mark again when it deletes the account, but a
+/// hold that an older release has set has none.
 pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
-    if admin.mail.hold(account.id).await?.is_some() {
-        let address = &account.address;
-        return Err(ApiError::invalid(format!(
-            "{address} is under a legal hold: an administrator of the server must release it first"
-        )));
+    match admin.mail.hold(account.id).await? {
+        Some(_) => Err(held_error(&account.address).into()),
+        None => Ok(()),
     }
-    Ok(())
 }

@@ -58,6 +58,10 @@ async fn is_visible(
     if caller.is_server_admin() {
         return Ok(true);
     }
+    // The reason of a legal hold is confidential, also from administrators of the domain.
+    if entry.action.ends_with(" /accounts/{address}/hold") {
+        return Ok(false);
+    }
     for object in &entry.objects {
         let is_own = match object.parse::<DomainName>() {
             Ok(name) if !object.contains('@') => caller.check_domain(admin, &name).await.is_ok(),

@@ -5,7 +5,7 @@ use std::future::ready;
 
 use axum::Json;
 use futures::{StreamExt as _, TryStreamExt as _};
-use sterna_gateway::message::{Summary, encoded_word};
+use sterna_gateway::message::Summary;
 use sterna_storage::Error;
 use sterna_storage::mailstore::{DeletedMessage, MailboxName, Quota};
 use sterna_storage::types::{AccountId, Address, MailboxId, MailboxKey, Uid};
@@ -19,6 +19,7 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{
     DeletedMailView, DeletedMessageView, Page, PageQuery, UndeleteRequest, UndeletedView,
 };
+use crate::jmap::header_forms;
 use crate::limits;
 
 pub(in crate::http) async fn mailboxes(
@@ -50,13 +51,10 @@ async fn view(admin: &ApiState, message: DeletedMessage) -> sterna_storage::Resu
     let stored = admin.mail.summary(record.account, record.mailbox, record.uid).await?;
     let (mut from, mut subject) = (String::new(), String::new());
     if let Some(stored) = stored {
-        let text = |octets: Option<&[u8]>| -> String {
-            encoded_word::decode(octets.unwrap_or_default()).chars().filter(|one| !one.is_control()).collect()
-        };
         let envelope = Summary::decode(&stored)?.envelope;
-        subject = text(envelope.subject.as_deref());
+        subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default());
         if let Some(author) = envelope.from.iter().find(|author| author.host.is_some()) {
-            from = format!("{}@{}", text(author.mailbox.as_deref()), text(author.host.as_deref()));
+            from = header_forms::email(author).replace(char::is_control, "");
         }
     }
     let (uid, internal_date, size_octets) = (record.uid.get(), record.internal_date, record.size_octets);
@@ -103,11 +101,16 @@ pub(in crate::http) async fn restore(
 
 /// Returns the mailbox with this name. A new one is subscribed, since many programs show no others.
 async fn find_or_create(admin: &ApiState, account: AccountId, name: &MailboxName) -> ApiResult<MailboxId> {
+    match admin.mail.mailbox(account, name).await {
+        Err(Error::NotFound(_)) => {}
+        found => return Ok(found?.id),
+    }
     match admin.mail.create_mailbox(account, name, None).await {
         Ok(created) => {
             admin.mail.set_subscribed(account, name, true).await?;
             Ok(created.id)
         }
+        // Another request has created it meanwhile.
         Err(Error::Exists(_)) => Ok(admin.mail.mailbox(account, name).await?.id),
         Err(error) => Err(error.into()),
     }

@@ -21,12 +21,15 @@ pub(in crate::http) async fn begin(
 ) -> ApiResult<Json<HoldView>> {
     let account = load_or_404(&admin, &address.0).await?;
     let hold = admin.mail.begin_hold(account.id, &given.0.reason).await?;
+    // Either this fails because a deletion has committed, or that deletion does.
+    admin.directory.mark_held(account.id, true).await?;
     tracing::info!(account = %account.address, "legal hold set");
     Ok(Json(Some(hold).into()))
 }
 
 pub(in crate::http) async fn end(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
     let account = load_or_404(&admin, &address.0).await?;
+    admin.directory.mark_held(account.id, false).await?;
     admin.mail.end_hold(account.id).await?;
     tracing::info!(account = %account.address, "legal hold released");
     Ok(Json(HoldView::default()))

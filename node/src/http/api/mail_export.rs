@@ -52,7 +52,7 @@ pub(super) fn response(
 ) -> Messages {
     let messages = records.and_then(move |record| {
         let admin = admin.clone();
-        async move { Ok(message(&admin, record.uid, &record).await) }
+        async move { Ok(message(&admin, &record).await) }
     });
     // An error here ends the response early, which the client notices.
     let octets = messages.try_flatten();
@@ -61,24 +61,20 @@ pub(super) fn response(
 }
 
 /// Returns one message. If it cannot be read, its line says why.
-async fn message(
-    admin: &ApiState,
-    uid: Uid,
-    record: &MessageMetadata,
-) -> impl Stream<Item = Result<Bytes>> + use<> {
+async fn message(admin: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
     let opened = match admin.mail.read(record).await {
         Ok(reader) => body_stream::begin(&reader, 0..reader.len(), &admin.budget).await,
         Err(error) => Err(error),
     };
     let mut head = ExportedMessageView {
-        uid: uid.get(),
+        uid: record.uid.get(),
         flags: flag_names(&record.flags),
         internal_date: record.internal_date,
         octets: record.size_octets,
         error: None,
     };
     let text = opened.unwrap_or_else(|error| {
-        tracing::warn!(account = %record.account, %uid, %error, "cannot read a message to export");
+        tracing::warn!(account = %record.account, uid = %record.uid, %error, "cannot read a message to export");
         (head.octets, head.error) = (0, Some(error.to_string()));
         stream::empty().boxed()
     });

@@ -1,7 +1,10 @@
 //! Tests of the API over a real socket.
 
 mod audit;
+mod checks;
 mod cluster;
+mod devices;
+mod hold;
 mod openapi;
 mod roles;
 
@@ -15,12 +18,13 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
-use sterna_gateway::dns::{DnsConfig, Resolver};
+use sterna_gateway::dns::DnsConfig;
 use sterna_gateway::login::{Authenticator, LoginConfig};
 use sterna_gateway::net::{ConnectionLimits, Drain, Listener, MemoryBudget, TlsMode};
 use sterna_gateway::trace::Trace;
 use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage::directory::Directory;
+use sterna_storage::doctor::DoctorStore;
 use sterna_storage::kv::{Database, MemoryEngine};
 use sterna_storage::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
 use sterna_storage::queue::{Queue, QueueConfig};
@@ -28,8 +32,10 @@ use sterna_storage::trace::TraceStore;
 use sterna_storage::types::{AccountId, Flags, Secret, Timestamp};
 
 use super::{ApiState, RegionState, handler};
+use crate::client_setup::ClientSetup;
 use crate::cluster::ClusterNode;
 use crate::config::Config;
+use crate::doctor::{CheckSettings, Doctor};
 use crate::limits;
 use crate::server::readiness::Readiness;
 
@@ -54,11 +60,13 @@ fn own_ports() -> (TcpListener, UdpSocket) {
     std::iter::repeat_with(bind).flatten().next().expect("some port is free")
 }
 
-/// Returns a resolver with this port as its only name server, where nothing answers.
-fn silent_resolver((port, _): &(TcpListener, UdpSocket)) -> Resolver {
+/// Returns a doctor with this port as its only name server, where nothing answers.
+fn doctor(database: &Database, (port, _): &(TcpListener, UdpSocket)) -> Arc<Doctor> {
     let server = port.local_addr().expect("bound");
-    let config = DnsConfig { servers: vec![server], timeout_ms: 50, retries: 0, ipv6: false, loopback: true };
-    Resolver::new(&config).expect("valid")
+    let mut settings = CheckSettings::of(&Config::default());
+    settings.dns =
+        DnsConfig { servers: vec![server], timeout_ms: 50, retries: 0, ipv6: false, loopback: true };
+    Doctor::new(DoctorStore::new(database.clone()), settings, None, true)
 }
 
 impl Server {
@@ -85,6 +93,7 @@ impl Server {
             trace: TraceStore::new(database.clone()),
             reports: sterna_storage::reports::ReportStore::new(database.clone()),
             audit: Some(TraceStore::audit(database.clone())),
+            doctor: doctor(&database, &name_server),
             recorder: Trace::default(),
             queue: Queue::open(database, bodies.clone(), QueueConfig::default()).await.expect("opens"),
             bodies,
@@ -102,9 +111,11 @@ impl Server {
             mx_ports: vec![25],
             mail_services: Config::default().mail_services(),
             has_client_setup: false,
+            client_setup: ClientSetup {
+                servers: Config::default().public.mail_servers(&["mx.example.net".parse().expect("name")]),
+                tls: None,
+            },
             calendar_host: None,
-            resolver: silent_resolver(&name_server),
-            mail_port: 25,
             trusted_networks: Vec::new(),
             password_characters: 12,
             token: Secret::new(TOKEN.to_owned()),

@@ -9,5 +9,6 @@ mod local_replica;
 mod manage;
 mod many;
 mod model;
+mod rename;
 mod resolve;
 mod scripts;

@@ -19,7 +19,7 @@ use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_batch::MessageBatch;
 use crate::mailstore::write::message_cursor::MessageCursor;
 use crate::mailstore::{MailStore, Quota};
-use crate::types::{AccountId, FlagMask, MailboxId, MailboxKey, Timestamp, Uid, UidSet};
+use crate::types::{AccountId, FlagMask, Flags, MailboxId, MailboxKey, Timestamp, Uid, UidSet};
 use crate::{Error, Result};
 
 /// Data of the COPYUID response code (RFC 9051 §7.1). Messages that no longer existed are left out.
@@ -102,27 +102,27 @@ impl MailStore {
         let now = Timestamp::now();
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             copied.source.push(*uid);
-            copied
-                .target
-                .push(self.copy_one(tx, &mut edit, (&load, message, summary), (to.flags, now)).await?);
+            let flags = to.flags.restrict(&load.flags(&message.flags));
+            copied.target.push(self.copy_one(tx, &mut edit, (message, summary), (&flags, now)).await?);
         }
         Ok((copied, edit.finish(tx, domain).into_iter().collect()))
     }
 
-    async fn copy_one(
+    /// Adds a message that shares the body of another one. `save_date` is that of the copy.
+    pub(super) async fn copy_one(
         &self,
         tx: &mut Transaction,
         edit: &mut MailboxEdit,
-        (load, message, summary): (&MessageBatch, &StoredMessage, &Bytes),
-        (kept, now): (FlagMask, Timestamp),
+        (message, summary): (&StoredMessage, &Bytes),
+        (flags, save_date): (&Flags, Timestamp),
     ) -> Result<Uid> {
-        let flags = edit.encode_flags(tx, &kept.restrict(&load.flags(&message.flags))).await?;
+        let flags = edit.encode_flags(tx, flags).await?;
         let owner = Owner::Message { mailbox: edit.mailbox, uid: edit.next_uid()? };
         self.inner.bodies.add_reference(tx, message.body, owner);
         if (self.inner.config.has_documents)(&decode_summary(summary)?.1) {
             schedule_documents(tx, edit.mailbox);
         }
-        edit.insert(tx, StoredMessage { flags, save_date: now, ..message.clone() }, summary.clone())
+        edit.insert(tx, StoredMessage { flags, save_date, ..message.clone() }, summary.clone())
     }
 
     async fn copy_block(&self, to: CopyTarget, pick: MessageCursor<'_>) -> Result<CopyUid> {
@@ -260,7 +260,8 @@ impl MailStore {
         let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved });
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             let into = target.as_mut().unwrap_or(&mut source);
-            copied.target.push(self.copy_one(tx, into, (&load, message, summary), (to.flags, now)).await?);
+            let flags = to.flags.restrict(&load.flags(&message.flags));
+            copied.target.push(self.copy_one(tx, into, (message, summary), (&flags, now)).await?);
             copied.source.push(*uid);
             source.expunge(tx, &self.inner.bodies, (*uid, message.clone()), gone);
         }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use futures::{Stream, TryStreamExt as _, stream};
 
-use crate::bodies::Owner;
 use crate::kv::key::subspace;
 use crate::kv::record::Record as _;
 use crate::kv::{KeyRange, RangeOptions, Transaction};
@@ -14,8 +13,7 @@ use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
-use crate::mailstore::search_index::schedule::schedule_documents;
+use crate::mailstore::records::message::ExpungedMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
@@ -183,13 +181,7 @@ impl MailStore {
         for ((uid, expunged), summary) in found.into_iter().zip(summaries) {
             let mut flags = keywords.decode_flags(&expunged.message.flags);
             flags.system = flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Deleted));
-            let flags = edit.encode_flags(tx, &flags).await?;
-            let owner = Owner::Message { mailbox: to, uid: edit.next_uid()? };
-            self.inner.bodies.add_reference(tx, expunged.message.body, owner);
-            if (self.inner.config.has_documents)(&decode_summary(&summary)?.1) {
-                schedule_documents(tx, to);
-            }
-            edit.insert(tx, StoredMessage { flags, save_date: now, ..expunged.message.clone() }, summary)?;
+            self.copy_one(tx, &mut edit, (&expunged.message, &summary), (&flags, now)).await?;
             tx.set(keys::expunged(from, uid.get()), ExpungedMessage { moved: true, ..expunged }.encode());
         }
         Ok(((count, last), edit.finish(tx, domain).into_iter().collect()))

@@ -8,7 +8,8 @@ use crate::kv::Transaction;
 use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 
-/// `A acct 4`: while it exists, no expunged message of the account is purged.
+/// `A acct 4`: while it exists, no expunged message of the account is purged. Uploads and the records of moved or
+/// restored messages still are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegalHold {
     /// When it began, by the store clock.

@@ -1,0 +1,36 @@
+//! The legal hold.
+
+use super::*;
+
+const HOLD: &str = "/accounts/user@a.example/hold";
+
+#[tokio::test]
+async fn hold_stops_deletion_that_has_begun() {
+    let server = Server::with_roles().await;
+    let (directory, address) = (&server.admin.directory, "user@a.example".parse().expect("an address"));
+    let user = directory.account_by_address(&address).await.expect("reads").expect("exists");
+    server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
+    // The last step of a deletion that has found no hold.
+    let refused = directory.delete_account(user.id).await.expect_err("it is held");
+    assert!(refused.to_string().contains("legal hold"), "{refused}");
+    server.ok(Method::DELETE, HOLD, Value::Null).await;
+    server.ok(Method::DELETE, "/accounts/user@a.example", Value::Null).await;
+}
+
+#[tokio::test]
+async fn only_server_administrators_see_holds_in_audit() {
+    let server = Server::with_roles().await;
+    server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
+    server.ok(Method::DELETE, HOLD, Value::Null).await;
+    for path in ["/audit", "/audit?object=user@a.example", "/audit?object=a.example"] {
+        let all = server.ok(Method::GET, path, Value::Null).await.to_string();
+        assert!(all.contains("case 17"), "{path}: {all}");
+        for login in ["user@a.example", "admin@a.example"] {
+            let (_, found) =
+                server.call_as(&server.log_in(login).await, Method::GET, path, Value::Null).await;
+            let found = found["items"].to_string();
+            assert!(found.contains("POST /accounts"), "{login} {path}: {found}");
+            assert!(!found.contains("case 17") && !found.contains("hold"), "{login} {path}: {found}");
+        }
+    }
+}
