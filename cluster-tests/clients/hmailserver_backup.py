@@ -1,8 +1,8 @@
 """Writes a backup in the format of hMailServer 5, and prints what ann's account must contain after its import.
 
-hmailserver_backup.py FOLDER COUNT
+hmailserver_backup.py FOLDER COUNT [--public]
     writes FOLDER/hMailServerBackup.xml, in UTF-16, and COUNT messages below FOLDER/DataBackup. The output has the form of
-    `mail_tree.py dump`.
+    `mail_tree.py dump`. --public adds public folders.
 """
 
 import hashlib
@@ -37,7 +37,10 @@ add(domain, "DomainAliases", "DomainAlias", Name="older.test")
 salted = "a1b2c3" + hashlib.sha256(b"a1b2c3ann's password").hexdigest()
 ann = add_account("ann", PersonFirstName="Ann", PersonLastName="M\u00fcller", Password=salted, PasswordEncryption=3,
                   MaxAccountSize=500)
-add(ann, "Rules", "Rule", Name="Sort", Active=1)
+for name, action in (("Sort", {"Type": 4, "IMAPFolder": "sent items.R&-D"}), ("Archive", {"Type": 5})):
+    rule = add(ann, "Rules", "Rule", Name=name, Active=1, UseAND=1)
+    add(rule, "RuleCriterias", "Criteria", MatchString="offer", FieldType=4, MatchType=2, UsePredefinedField=1)
+    add(rule, "RuleActions", "Action", **action)
 add_account("bob", Password="short", PasswordEncryption=0, ForwardEnabled=1, ForwardAddress="ann@old.test",
             ForwardKeepOriginal=0)
 add_account("cid", Password=hashlib.md5(b"old").hexdigest(), PasswordEncryption=2, Active=0)
@@ -45,7 +48,7 @@ add(domain, "Aliases", "Alias", Name="info@old.test", Value="ann@old.test", Acti
 add(domain, "Aliases", "Alias", Name="former@old.test", Value="ann@old.test", Active=0)
 team = add(domain, "DistributionLists", "DistributionList", Name="team@old.test", Active=1, RequiresAuth=0, ListMode=1)
 for member in ("ann@old.test", "someone@elsewhere.test"):
-    add(team, "DistributionListRecipients", "Recipient", Name=member)
+    add(team, "DistributionList", "Recipient", Name=member)
 
 inbox = add(ann, "Folders", "Folder", Name="INBOX", Subscribed=1)
 folders = {"INBOX": inbox, "INBOX/Gr&APwA3w-e": add(inbox, "Folders", "Folder", Name="Gr&APwA3w-e", Subscribed=1),
@@ -67,6 +70,19 @@ for number in range(count):
         State=2, Size=len(text), Flags=flags, ID=number, UID=number + 1)
     names = sorted(flag for bit, flag in enumerate(FLAGS) if flags >> bit & 1)
     expected[name].append([hashlib.sha256(text).hexdigest(), names, list(time.localtime(arrived)[:6])])
+
+if sys.argv[3:] == ["--public"]:
+    # Anyone reads Trash, and a group also writes there. The folder below it is for bob alone.
+    trash = add(backup, "Folders", "Folder", Name="Trash", Subscribed=1)
+    closed = add(trash, "Folders", "Folder", Name="Closed", Subscribed=1)
+    for folder, kind, rights, holder in ((trash, 2, 3, "Anyone"), (trash, 1, 19, "Staff"), (closed, 0, 2047, "bob@old.test")):
+        add(folder, "ACLs", "Permission", Type=kind, Rights=rights, Holder=holder)
+    add(add(backup, "Groups", "Group", Name="Staff"), "GroupMembers", "Member", Name="ann@old.test")
+    for folder, guid in ((trash, "AB"), (closed, "CD")):
+        path = root / "DataBackup/#Public" / guid / f"{{{guid}}}.eml"
+        path.parent.mkdir(parents=True)
+        path.write_bytes(f"Subject: public {guid}\r\n\r\n".encode())
+        add(folder, "Messages", "Message", CreateTime="2020-01-01 00:00:00", Filename=path.name, Flags=0, UID=1)
 
 (root / "hMailServerBackup.xml").write_text(tostring(backup, encoding="unicode").replace("><", ">\r\n<"), encoding="utf-16")
 print(json.dumps({"folders": expected, "subscribed": ["INBOX", "INBOX/Gr&APwA3w-e", "Sent"]}))

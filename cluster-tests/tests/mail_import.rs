@@ -204,9 +204,10 @@ fn hmailserver_backup_moves_in_after_killed_import() {
         "{}",
         planned.stdout
     );
-    for warning in
-        ["ann@old.test: not imported: rules", "cid@old.test has no password: it is stored with MD5"]
-    {
+    for warning in [
+        "ann@old.test: not imported: rule \"Archive\": it runs a function",
+        "cid@old.test has no password: it is stored with MD5",
+    ] {
         assert!(planned.stderr.contains(warning), "{}", planned.stderr);
     }
 

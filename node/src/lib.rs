@@ -25,5 +25,7 @@ pub mod metrics;
 pub mod migrate;
 pub mod pop3;
 pub mod server;
+mod sieve_string;
 pub mod telemetry;
 pub mod tls_policy;
+pub mod web_push;

@@ -13,3 +13,10 @@ pub(super) struct Refusal {
     pub(super) kind: String,
     pub(super) message: String,
 }
+
+impl Refusal {
+    /// Returns whether the error is a refusal of this kind.
+    pub(super) fn is(error: &anyhow::Error, kind: &str) -> bool {
+        error.downcast_ref::<Self>().is_some_and(|refusal| refusal.kind == kind)
+    }
+}

@@ -14,6 +14,7 @@ use super::error::{MethodResult, SetError};
 use super::objects::{GetArguments, SetArguments, SetResults};
 use super::request::{Request, arguments};
 use super::{dates, ids, state};
+use crate::sieve_string::quote;
 
 /// Name of the console's script (`console/assets/filter_script.js`).
 const SCRIPT: &str = "Sterna console";
@@ -54,12 +55,6 @@ struct Rule {
     field: String,
     contains: String,
     folder: String,
-}
-
-/// Returns a text as a string of Sieve (RFC 5228 §2.4.2).
-fn quote(text: &str) -> String {
-    let text = text.replace("\r\n", "\n").replace('\n', "\r\n").replace('\\', "\\\\").replace('"', "\\\"");
-    format!("\"{text}\"")
 }
 
 impl Stored {

@@ -30,13 +30,16 @@ pub(crate) fn hash(parts: &[&[u8]]) -> ImportId {
 
 /// Returns when the message arrived, by its newest Received field, or else when it was written.
 pub(super) fn received_date(text: &[u8]) -> Option<Timestamp> {
-    let fields = || header::fields(&text[..header::length(text)]);
-    let received = fields().find(|field| field.is("Received")).and_then(|field| {
-        let value = field.text().into_owned();
-        date::timestamp(value.rsplit(|octet| *octet == b';').next()?)
-    });
-    received
-        .or_else(|| fields().find(|field| field.is("Date")).and_then(|field| date::timestamp(&field.text())))
+    received_date_with_zone(text).map(|(date, _)| date)
+}
+
+/// Like [`received_date`], with the zone of that field in minutes east of UTC.
+pub(super) fn received_date_with_zone(text: &[u8]) -> Option<(Timestamp, i32)> {
+    let date = |name: &str| {
+        let field = header::fields(&text[..header::length(text)]).find(|field| field.is(name))?;
+        date::with_zone(field.text().rsplit(|octet| *octet == b';').next()?)
+    };
+    date("Received").or_else(|| date("Date"))
 }
 
 #[cfg(test)]

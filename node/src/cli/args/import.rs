@@ -43,24 +43,31 @@ pub enum ImportCommand {
         #[command(flatten)]
         server: ImapServerArgs,
     },
-    /// Copy domains, accounts, aliases, lists and all mail from a backup of hMailServer
-    Hmailserver {
-        /// hMailServerBackup.xml, from the archive of the backup
-        file: PathBuf,
-        /// Folder with the messages: DataBackup of the backup, or a copy of the server's Data
-        data: PathBuf,
-        /// Copy only this domain; can be repeated
-        #[arg(long, value_name = "NAME")]
-        domain: Vec<DomainName>,
-        /// Show what would be created and the number of messages, and change nothing
-        #[arg(long)]
-        dry_run: bool,
-    },
+    /// Copy domains, accounts, aliases, lists, rules, public folders and all mail from a backup of hMailServer
+    Hmailserver(HmailserverArgs),
     /// Forget what an account has imported, so that the next import copies everything again
     Forget {
         /// Address of the account
         account: Address,
     },
+}
+
+/// A backup of hMailServer, and what is copied.
+#[derive(Debug, Args)]
+pub struct HmailserverArgs {
+    /// hMailServerBackup.xml, from the archive of the backup
+    pub file: PathBuf,
+    /// Folder with the messages: DataBackup of the backup, or a copy of the server's Data
+    pub data: PathBuf,
+    /// Copy only this domain; can be repeated
+    #[arg(long, value_name = "NAME")]
+    pub domain: Vec<DomainName>,
+    /// Shared mailbox that receives the public folders. Default: public@ the first domain of the backup
+    #[arg(long, value_name = "ADDRESS")]
+    pub public_folders: Option<Address>,
+    /// Show what would be created and the number of messages, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// The account that receives mail, and what is copied.

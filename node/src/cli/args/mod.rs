@@ -9,6 +9,7 @@ mod backup;
 mod bodies;
 mod cluster;
 mod command_line;
+mod doctor;
 mod domain;
 mod group;
 mod import;
@@ -22,7 +23,8 @@ mod sieve;
 mod trace;
 
 pub use account::{
-    AccountChanges, AccountCommand, PasswordSource, RoleArguments, ShareArgs, TokenArgs, UndeleteArgs,
+    AccountChanges, AccountCommand, PasswordSource, RoleArguments, SessionsArgs, ShareArgs, TokenArgs,
+    UndeleteArgs,
 };
 pub use alias::AliasCommand;
 pub use apply::ApplyArgs;
@@ -31,9 +33,12 @@ pub use backup::{BackupCommand, BackupRestoreArgs};
 pub use bodies::BodiesCommand;
 pub use cluster::{ClusterCommand, TokenSource};
 pub use command_line::{CheckArgs, Cli, Command, GlobalOptions};
-pub use domain::{DomainChanges, DomainCommand, FailureChoice, JunkScore, ListedChoice, StsChoice};
+pub use doctor::DoctorArgs;
+pub use domain::{
+    DomainChanges, DomainCommand, FailureChoice, JunkScore, ListedChoice, PublishArgs, StsChoice,
+};
 pub use group::{GroupChanges, GroupCommand, MemberArgs};
-pub use import::{ImapServerArgs, ImportArgs, ImportCommand};
+pub use import::{HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand};
 pub use migrate::MigrateArgs;
 pub use queue::{QueueCommand, QueueFilter, QueueSelection, QueueState};
 pub use region::RegionCommand;

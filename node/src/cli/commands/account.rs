@@ -9,9 +9,12 @@ use sterna_storage::types::Address;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
 use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, TokenArgs};
+use crate::cli::failure::Refusal;
 use crate::cli::output::{Column, cell};
 use crate::cli::password::{self, PasswordInput};
-use crate::http::types::{AccountChange, AccountRename, NewAccountView, NewApiTokenView, RoleView};
+use crate::http::types::{
+    AccountChange, AccountDetails, AccountRename, NewAccountView, NewApiTokenView, RoleView,
+};
 
 const ACCOUNT_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),
@@ -35,11 +38,22 @@ const TOKEN_COLUMNS: &[Column] = &[
     ("DOMAINS", |item| cell(item, "domains")),
 ];
 
-pub(super) fn at_account(address: &Address) -> String {
+pub(in crate::cli) fn at_account(address: &Address) -> String {
     format!("/accounts/{}", percent_encode(address.to_string()))
 }
 
 impl ApiCommands {
+    /// Returns the account with this address, if there is one.
+    pub(in crate::cli) async fn find_account(
+        &self,
+        address: &Address,
+    ) -> anyhow::Result<Option<AccountDetails>> {
+        match self.client.get(&at_account(address)).await {
+            Err(error) if Refusal::is(&error, "not_found") => Ok(None),
+            found => Ok(Some(serde_json::from_value(found?)?)),
+        }
+    }
+
     pub(in crate::cli) async fn account(&self, command: AccountCommand) -> anyhow::Result<()> {
         match command {
             AccountCommand::Add { address, name, quota, shared, mut password } => {
@@ -74,6 +88,8 @@ impl ApiCommands {
             }
             AccountCommand::Role(arguments) => self.role(arguments).await,
             AccountCommand::Token(arguments) => self.api_token(arguments).await,
+            AccountCommand::Sessions(arguments) => self.sessions(arguments).await,
+            AccountCommand::Logins { address } => self.logins(&address).await,
             AccountCommand::Share(arguments) => self.share(arguments).await,
             AccountCommand::Shares { address, repair } => self.shares(&address, repair).await,
             AccountCommand::SecondFactor { address, remove } => {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::{Context as _, bail};
 use hyper::Method;
 use sterna_storage::types::Address;
 
@@ -14,7 +15,7 @@ use crate::cli::directory_files::aliases::{self, AliasLine};
 use crate::cli::failure::{Refusal, Temporary};
 use crate::cli::output::{Column, cell};
 use crate::cli::rejected_lines::RejectedLines;
-use crate::http::types::{AccountChange, AliasView};
+use crate::http::types::{AccountChange, AccountDetails, AliasView};
 
 const ALIAS_COLUMNS: &[Column] =
     &[("ALIAS", |item| cell(item, "address")), ("TARGETS", |item| cell(item, "targets"))];
@@ -58,10 +59,8 @@ impl ApiCommands {
                 Err(error) => Err(anyhow::anyhow!(error)),
             };
             match created {
-                Ok(()) => made += 1,
-                Err(error) if error.downcast_ref::<Refusal>().is_some_and(|one| one.kind == "exists") => {
-                    existed += 1
-                }
+                Ok(true) => made += 1,
+                Ok(false) => existed += 1,
                 Err(error) if error.downcast_ref::<Temporary>().is_some() => return Err(error),
                 Err(error) => rejected.add(&self.output, number, &error.to_string())?,
             }
@@ -72,21 +71,40 @@ impl ApiCommands {
         rejected.ensure_none()
     }
 
-    /// Creates an alias. Postfix writes an account that forwards as an alias which also leads to itself.
-    async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<()> {
+    /// Creates an alias, and returns whether it is new. Postfix writes an account that forwards as an alias, which also
+    /// leads to itself if the account keeps a copy.
+    async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<bool> {
         let count = alias.targets.len();
         let own = alias.address.lookup_key();
         alias.targets.retain(|target| target.lookup_key() != own);
-        if alias.targets.len() == count {
-            return self.client.call(Method::POST, "/aliases", Some(&alias)).await.map(drop);
+        let keep_copy = alias.targets.len() < count;
+        if !keep_copy {
+            match self.client.call(Method::POST, "/aliases", Some(&alias)).await {
+                Err(error) if Refusal::is(&error, "exists") => {}
+                created => return created.map(|_| true),
+            }
         }
-        if alias.targets.is_empty() {
-            // Only the account itself.
-            return Ok(());
+        let AliasView { address, targets } = alias;
+        let found = self.find_account(&address).await?;
+        if found.is_none() && !keep_copy {
+            return Ok(false);
+        }
+        let AccountDetails { account, messages, .. } =
+            found.with_context(|| format!("{address} leads to itself, but is no account"))?;
+        let is_same = account.keep_copy == keep_copy
+            && account.forward.iter().map(Address::lookup_key).eq(targets.iter().map(|one| one.lookup_key()));
+        if targets.is_empty() || is_same {
+            return Ok(false);
+        }
+        // It may have replaced the alias since an earlier import.
+        if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
+            bail!(
+                "{address} is an account in use: `sterna account set` lets it forward its mail without a copy"
+            );
         }
         let change =
-            AccountChange { forward: Some(alias.targets), keep_copy: Some(true), ..AccountChange::default() };
-        self.client.call(Method::PATCH, &at_account(&alias.address), Some(&change)).await.map(drop)
+            AccountChange { forward: Some(targets), keep_copy: Some(keep_copy), ..AccountChange::default() };
+        self.client.call(Method::PATCH, &at_account(&address), Some(&change)).await.map(|_| true)
     }
 
     pub(in crate::cli) async fn resolve(&self, address: &Address) -> anyhow::Result<()> {

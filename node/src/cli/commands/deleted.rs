@@ -7,7 +7,7 @@ use serde_json::json;
 use sterna_storage::mailstore::MailboxName;
 use sterna_storage::types::Address;
 
-use crate::cli::api_client::percent_encode;
+use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::UndeleteArgs;
 use crate::cli::output::{Column, cell};
@@ -28,7 +28,7 @@ const MESSAGE_COLUMNS: &[Column] = &[
 ];
 
 fn path(address: &Address, rest: &str) -> String {
-    format!("/accounts/{}/{rest}", percent_encode(address.to_string()))
+    format!("{}/{rest}", at_account(address))
 }
 
 impl ApiCommands {

@@ -1,4 +1,4 @@
-//! `sterna import hmailserver`: first the directory, then the mail of each account.
+//! `sterna import hmailserver`: first the directory, then rules and mail of each account, then the public folders.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -6,83 +6,142 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
-use sterna_storage::types::DomainName;
+use sterna_storage::types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::HmailserverArgs;
 use crate::cli::directory_files::utf8::Utf8Reader;
 use crate::cli::mail_import::{ImportOptions, Totals, copy};
-use crate::mail_sources::hmailserver::backup::{Account, Backup};
-use crate::mail_sources::hmailserver::{self, HMailAccount};
+use crate::mail_sources::hmailserver::backup::{Backup, Folder};
+use crate::mail_sources::hmailserver::{self, DataFolder, HMailAccount};
+
+/// The results for accounts so far.
+struct Results<'a> {
+    commands: &'a ApiCommands,
+    dry_run: bool,
+    accounts: Vec<Value>,
+    failed: usize,
+}
 
 impl ApiCommands {
-    /// `only`: the domains to import, or none for all. An account that fails does not stop the others.
-    pub(super) async fn import_hmailserver(
-        &self,
-        (file, data): (&Path, &Path),
-        only: &[DomainName],
-        dry_run: bool,
-    ) -> anyhow::Result<()> {
-        let backup = read(file, only).with_context(|| format!("reading {}", file.display()))?;
-        data.read_dir().with_context(|| format!("reading {}", data.display()))?;
+    /// An account that fails does not stop the others.
+    pub(super) async fn import_hmailserver(&self, arguments: HmailserverArgs) -> anyhow::Result<()> {
+        let HmailserverArgs { file, data, domain: only, public_folders, dry_run } = arguments;
+        let (backup, domains) = read(&file, &only).with_context(|| format!("reading {}", file.display()))?;
+        let mut data = DataFolder::open(&data)?;
         let applied = self.add_hmailserver(&backup, dry_run).await?;
-        let (mut results, mut failed) = (Vec::<Value>::new(), applied.failed);
+        let mut results = Results { commands: self, dry_run, accounts: Vec::new(), failed: applied.failed };
         for account in backup.domains.iter().flat_map(|domain| &domain.accounts) {
-            let address = &account.address;
-            if dry_run {
-                let messages: usize = account.folders.iter().map(|folder| folder.messages.len()).sum();
-                self.output
-                    .say(format!("{address}: {messages} messages in {} folders", account.folders.len()))?;
-                results.push(json!({ "address": address, "messages": messages }));
-                continue;
-            }
-            match self.copy_mail(account, data).await {
-                Ok(totals) => {
-                    self.output.say(format!("{address}: {}", totals.sentence()))?;
-                    failed += usize::from(!totals.failed.is_empty());
-                    let Totals { copied, existed, failed } = totals;
-                    results.push(
-                        json!({ "address": address, "copied": copied, "existed": existed, "failed": failed }),
-                    );
-                }
-                Err(error) => {
-                    self.output.warn(format!("{address}: {error:#}"))?;
-                    failed += 1;
-                    results.push(json!({ "address": address, "error": format!("{error:#}") }));
-                }
+            let (address, folders) = (&account.address, &account.folders);
+            let warnings =
+                self.import_rules(account, &backup.naming, dry_run).await.unwrap_or_else(|error| {
+                    results.failed += 1;
+                    vec![format!("not imported: all rules: {error:#}")]
+                });
+            let copied = results.copy(address, || data.account(address, folders)).await;
+            results.add((address, folders), warnings, copied)?;
+        }
+        let first = domains.first().filter(|first| only.is_empty() || only.contains(*first));
+        let default = first.and_then(|first| Address::new("public", first.clone()).ok());
+        match public_folders.or(default) {
+            _ if backup.public_folders.is_empty() => {}
+            Some(address) => results.public_folders((&backup, &domains), &address, &data).await?,
+            None => {
+                self.output.warn("not imported: public folders: name their mailbox with --public-folders")?
             }
         }
         if self.output.json {
-            self.output
-                .value(&json!({ "changes": applied.shown, "accounts": results, "dry_run": dry_run }))?;
+            self.output.value(
+                &json!({ "changes": applied.shown, "accounts": results.accounts, "dry_run": dry_run }),
+            )?;
         }
-        match failed {
+        match results.failed {
             0 => Ok(()),
             _ => bail!("not everything was imported: the same command tries the rest again"),
         }
     }
+}
 
-    async fn copy_mail(&self, account: &Account, data: &Path) -> anyhow::Result<Totals> {
-        let options = ImportOptions {
-            account: account.address.parse()?,
-            exclude: Vec::new(),
-            into: None,
-            dry_run: false,
+impl Results<'_> {
+    /// Copies the mail of an account. A dry run does nothing, and has no totals.
+    async fn copy<'f>(
+        &self,
+        address: &str,
+        open: impl FnOnce() -> anyhow::Result<HMailAccount<'f>>,
+    ) -> anyhow::Result<Option<Totals>> {
+        if self.dry_run {
+            return Ok(None);
+        }
+        let options =
+            ImportOptions { account: address.parse()?, exclude: Vec::new(), into: None, dry_run: false };
+        copy(&self.commands.client, &self.commands.output, &mut open()?, &options).await.map(Some)
+    }
+
+    async fn public_folders(
+        &mut self,
+        (backup, domains): (&Backup, &[DomainName]),
+        address: &Address,
+        data: &DataFolder,
+    ) -> anyhow::Result<()> {
+        let (name, folders) = (address.to_string(), &backup.public_folders);
+        let shared = match self.dry_run {
+            true => Ok(Vec::new()),
+            false => self.commands.share_public_folders(backup, domains, address).await,
         };
-        copy(&self.client, &self.output, &mut HMailAccount::open(account, data)?, &options).await
+        let (warnings, copied) = match shared {
+            Ok(warnings) => (warnings, self.copy(&name, || data.public(folders)).await),
+            Err(error) => (Vec::new(), Err(error.context("public folders"))),
+        };
+        self.add((&name, folders), warnings, copied)
+    }
+
+    /// Prints the result for an account, and keeps it for `--json`.
+    fn add(
+        &mut self,
+        (address, folders): (&str, &[Folder]),
+        warnings: Vec<String>,
+        copied: anyhow::Result<Option<Totals>>,
+    ) -> anyhow::Result<()> {
+        let output = &self.commands.output;
+        warnings.iter().try_for_each(|warning| output.warn(format!("{address}: {warning}")))?;
+        let mut result = match copied {
+            Ok(None) => {
+                let messages: usize = folders.iter().map(|folder| folder.messages.len()).sum();
+                output.say(format!("{address}: {messages} messages in {} folders", folders.len()))?;
+                json!({ "address": address, "messages": messages })
+            }
+            Ok(Some(totals)) => {
+                output.say(format!("{address}: {}", totals.sentence()))?;
+                self.failed += usize::from(!totals.failed.is_empty());
+                let Totals { copied, existed, failed } = totals;
+                json!({ "address": address, "copied": copied, "existed": existed, "failed": failed })
+            }
+            Err(error) => {
+                output.warn(format!("{address}: {error:#}"))?;
+                self.failed += 1;
+                json!({ "address": address, "error": format!("{error:#}") })
+            }
+        };
+        if !warnings.is_empty() {
+            result["warnings"] = warnings.into();
+        }
+        self.accounts.push(result);
+        Ok(())
     }
 }
 
-fn read(file: &Path, only: &[DomainName]) -> anyhow::Result<Backup> {
+/// Reads the backup with only these domains, or with all if none is named. Returns the names of all domains too.
+fn read(file: &Path, only: &[DomainName]) -> anyhow::Result<(Backup, Vec<DomainName>)> {
     let mut backup = hmailserver::read(BufReader::new(Utf8Reader::new(File::open(file)?)?))?;
-    let is_named =
-        |text: &str, name: &DomainName| text.parse::<DomainName>().is_ok_and(|found| found == *name);
-    if let Some(absent) = only.iter().find(|name| !backup.domains.iter().any(|one| is_named(&one.name, name)))
-    {
+    let all: Vec<DomainName> = backup.domains.iter().filter_map(|domain| domain.name.parse().ok()).collect();
+    if let Some(absent) = only.iter().find(|name| !all.contains(name)) {
         bail!("it has no domain {absent}");
     }
-    backup.domains.retain(|domain| only.is_empty() || only.iter().any(|name| is_named(&domain.name, name)));
+    backup
+        .domains
+        .retain(|domain| only.is_empty() || domain.name.parse().is_ok_and(|name| only.contains(&name)));
     if backup.domains.is_empty() {
         bail!("it has no domains: make the backup with the options Domains and Messages");
     }
-    Ok(backup)
+    Ok((backup, all))
 }

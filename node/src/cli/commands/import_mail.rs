@@ -2,7 +2,7 @@
 
 use sterna_storage::types::Address;
 
-use crate::cli::api_client::percent_encode;
+use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand};
 use crate::cli::mail_import::{ImportOptions, message_limit, run};
@@ -28,11 +28,9 @@ impl ApiCommands {
                 let mut source = ImapSource::connect(server, limit_octets).await?;
                 run(&self.client, &self.output, &mut source, &options(what)).await
             }
-            ImportCommand::Hmailserver { file, data, domain, dry_run } => {
-                self.import_hmailserver((&file, &data), &domain, dry_run).await
-            }
+            ImportCommand::Hmailserver(arguments) => self.import_hmailserver(arguments).await,
             ImportCommand::Forget { account } => {
-                let path = format!("/accounts/{}/import", percent_encode(account.to_string()));
+                let path = format!("{}/import", at_account(&account));
                 let result = self.client.delete(&path).await?;
                 self.changed(&format!("The next import copies all mail to {account} again."), &result)
             }

@@ -17,7 +17,8 @@ use crate::limits;
 const COLUMNS: &[&[&str]] = &[
     &["address", "email", "emailaddress", "mail", "username", "user", "login", "account"],
     &["name", "displayname", "fullname"],
-    &["passwordhash", "password", "hash"],
+    &["password"],
+    &["passwordhash", "hash"],
     &["quota", "quotaoctets", "quotabytes"],
     &["forward", "forwardto", "forwardaddress"],
 ];
@@ -130,10 +131,15 @@ fn table<'a>(
     let (table, ignored_columns) = Table::open(input, first, COLUMNS)?;
     let lines = table.map(move |row| {
         let row = row?;
-        let [address, name, password, octets, forward] = &row.values[..] else {
+        let [address, name, password, hash, octets, forward] = &row.values[..] else {
             bail!("a row without its columns")
         };
-        let (password_hash, password) = split_password(password);
+        let (password_hash, password) = match split_password(hash) {
+            (None, None) => split_password(password),
+            // A hash without a prefix, such as MD5, must not become the password.
+            (None, Some(_)) if !hash.starts_with('{') => (Some(hash.clone()), None),
+            found => found,
+        };
         let account = complete(address, domain.as_ref()).and_then(|address| {
             let forward = addresses(forward)?;
             let quota_octets = quota::parse(octets)?;
@@ -266,6 +272,18 @@ mod tests {
         assert!(line.password.is_some());
         let account = line.account.as_ref().expect("valid");
         assert_eq!((account.password_hash.as_ref(), account.forward.len()), (None, 2));
+    }
+
+    #[test]
+    fn column_of_hashes_has_no_bare_passwords() {
+        let found = lines("address\tpassword_hash\nann\t5f4dcc3b5aa765d6\nbob\t{PLAIN}word\ncid\t\n");
+        let kinds = |line: &AccountLine| {
+            (line.account.as_ref().expect("valid").password_hash.is_some(), line.password.is_some())
+        };
+        assert_eq!(
+            found.iter().map(kinds).collect::<Vec<_>>(),
+            [(true, false), (false, true), (false, false)]
+        );
     }
 
     #[test]

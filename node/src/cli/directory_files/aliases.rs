@@ -32,7 +32,8 @@ type Entry = (u64, String, String);
 pub(in crate::cli) fn read(input: impl Read) -> anyhow::Result<Vec<AliasLine>> {
     let text = read_text(input)?;
     let first = first_line(&mut text.as_bytes())?;
-    if first.trim_start().starts_with('{') {
+    // A query without results prints no header either.
+    if text.trim().is_empty() || first.trim_start().starts_with('{') {
         return Ok(json(&text));
     }
     // The header of a table has no address, and the separator of a map is white space.
@@ -84,7 +85,20 @@ fn postfix_map(text: &str) -> Vec<Entry> {
 fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
     let (mut lines, mut places): (Vec<AliasLine>, BTreeMap<String, usize>) = (Vec::new(), BTreeMap::new());
     for (number, alias, targets) in entries {
-        let alias = check(&alias, &targets);
+        let (programs, targets): (Vec<&str>, Vec<&str>) = targets
+            .split([',', ';', ' ', '\t'])
+            .filter(|one| !one.is_empty())
+            .partition(|one| is_program(&alias, one));
+        for program in &programs {
+            let error = format!(
+                "{alias}: {program} is left out: it leads to an absence note or filter of the old server"
+            );
+            lines.push(AliasLine { number, alias: Err(error) });
+        }
+        if targets.is_empty() && !programs.is_empty() {
+            continue;
+        }
+        let alias = check(&alias, &targets.join(" "));
         let Ok(alias) = alias else {
             lines.push(AliasLine { number, alias });
             continue;
@@ -96,6 +110,14 @@ fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
         }
     }
     lines
+}
+
+/// Returns whether the old server gives mail for this target to a program: `ann#example.org@…` of PostfixAdmin's absence
+/// notes, or what mailcow discards or learns from.
+fn is_program(alias: &str, target: &str) -> bool {
+    let target = target.to_lowercase();
+    target.starts_with(&format!("{}@", alias.to_lowercase().replace('@', "#"))) && alias.contains('@')
+        || ["null@localhost", "spam@localhost", "ham@localhost"].contains(&target.as_str())
 }
 
 fn check(alias: &str, targets: &str) -> Result<AliasView, String> {

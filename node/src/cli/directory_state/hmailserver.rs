@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use sterna_gateway::login::password::{HashCost, PasswordPool, is_usable_hash};
 use sterna_storage::directory::GroupSenders;
-use sterna_storage::types::DomainName;
+use sterna_storage::types::{DomainName, Secret};
 
 use super::current::current;
 use super::model::{DirectoryState, GroupState, Quota};
@@ -27,17 +27,13 @@ impl ApiCommands {
         let names: BTreeSet<_> =
             backup.domains.iter().filter_map(|domain| domain.name.parse().ok()).collect();
         let found = current(&self.client, Some(&names)).await?;
-        let passwords = PasswordPool::new(HashCost::default(), 1)?;
+        let passwords = (!dry_run).then(|| PasswordPool::new(HashCost::default(), 1)).transpose()?;
         let mut merge = Merge { state: found.clone(), passwords, warnings: Vec::new() };
         for domain in &backup.domains {
             merge.domain(domain).await?;
         }
-        for (count, what) in
-            [(backup.public_folders, "public folders"), (backup.rules, "rules of the server")]
-        {
-            if count > 0 {
-                merge.warnings.push(format!("not imported: {what} ({count})"));
-            }
+        if backup.rules > 0 {
+            merge.warnings.push(format!("not imported: rules of the server ({})", backup.rules));
         }
         merge.warnings.iter().try_for_each(|warning| self.output.warn(warning))?;
         let (steps, _) = plan(&found, &merge.state, Removal::default())?;
@@ -48,7 +44,8 @@ impl ApiCommands {
 /// The directory while the backup is added to it.
 struct Merge {
     state: DirectoryState,
-    passwords: PasswordPool,
+    /// `None` in a dry run, which only shows that a password is set.
+    passwords: Option<PasswordPool>,
     warnings: Vec<String>,
 }
 
@@ -93,7 +90,12 @@ impl Merge {
         if !self.state.accounts.contains_key(&address) {
             let mut warn = |text: &str| self.warnings.push(format!("{address} has no password: {text}"));
             match &account.password {
-                Password::Plain(text) => password_hash = Some(self.passwords.hash(text.expose()).await?),
+                Password::Plain(text) => {
+                    password_hash = Some(match &self.passwords {
+                        Some(passwords) => passwords.hash(text.expose()).await?,
+                        None => Secret::new("not hashed".to_owned()),
+                    });
+                }
                 Password::Hash(hash) if is_usable_hash(hash.expose()) => password_hash = Some(hash.clone()),
                 Password::Hash(_) => warn("its hash is of an unknown kind: set a new one"),
                 Password::Unusable(reason) => warn(reason),

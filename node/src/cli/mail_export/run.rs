@@ -11,7 +11,8 @@ use sterna_storage::types::Address;
 
 use super::maildir_folder::{MaildirFolder, replace};
 use super::message_stream::MessageStream;
-use crate::cli::api_client::{Client, percent_encode};
+use crate::cli::api_client::Client;
+use crate::cli::commands::account::at_account;
 use crate::cli::output::Output;
 use crate::cli::progress_bar::Bar;
 use crate::http::types::{DeletedMailView, MailboxView, Page};
@@ -34,7 +35,7 @@ pub(in crate::cli) async fn run(
     root: &Path,
     with_deleted: bool,
 ) -> anyhow::Result<()> {
-    let path = format!("/accounts/{}", percent_encode(account.to_string()));
+    let path = at_account(account);
     let mailboxes = Page::<MailboxView>::deserialize(client.get(&format!("{path}/mailboxes")).await?)?.items;
     let open = |name: Option<String>, uid_validity| {
         let folder = name.as_ref().map_or_else(|| root.to_owned(), |name| root.join(name));

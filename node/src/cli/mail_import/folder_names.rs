@@ -20,7 +20,7 @@ const USUAL_NAMES: [(&str, &[&str]); 5] = [
 ];
 
 /// Returns the name of the mailbox for each folder, in the same order.
-pub(super) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]) -> Vec<MailboxName> {
+pub(in crate::cli) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]) -> Vec<MailboxName> {
     let mut moved: Vec<(&[String], &MailboxName)> = Vec::new();
     for mailbox in mailboxes {
         let Some(special_use) = &mailbox.special_use else { continue };

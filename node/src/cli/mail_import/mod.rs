@@ -8,5 +8,6 @@ mod pending;
 mod run;
 mod target;
 
+pub(in crate::cli) use folder_names::choose as mailbox_names;
 pub(in crate::cli) use run::{ImportOptions, Totals, copy, run};
 pub(in crate::cli) use target::message_limit;

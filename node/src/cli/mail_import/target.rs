@@ -13,7 +13,8 @@ use sterna_storage::limits::IMPORT_LOOKUPS;
 use sterna_storage::mailstore::MailboxName;
 use sterna_storage::types::{Address, ImportId};
 
-use crate::cli::api_client::{Client, percent_encode};
+use crate::cli::api_client::Client;
+use crate::cli::commands::account::at_account;
 use crate::cli::failure::Temporary;
 use crate::http::types::{
     ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView, ImportedMessageView,
@@ -35,7 +36,7 @@ pub(super) struct Upload {
 
 impl<'a> Target<'a> {
     pub(super) fn new(client: &'a Client, account: &Address) -> Self {
-        Self { client, path: format!("/accounts/{}", percent_encode(account.to_string())) }
+        Self { client, path: at_account(account) }
     }
 
     /// Returns how much fits into the account. Not repeated: the first request finds wrong addresses and

@@ -1,14 +1,60 @@
 //! What a backup of hMailServer says. Names and addresses are unchecked text.
 
+use sterna_storage::mailstore::Rights;
 use sterna_storage::types::Secret;
 
-/// All that is imported, and the numbers of things that are not.
+use super::rule::Rule;
+use crate::imap::codec::mailbox_name::{NameEncoding, decode};
+
+/// First level of all public folders. Below it none gets a special use: mail in Trash would expire, and a right on INBOX
+/// would allow to send as the mailbox.
+pub(super) const PUBLIC_LEVEL: &str = "Public";
+
+/// Decodes the name of a folder. One that is no modified UTF-7 stays as it is.
+pub(super) fn decode_name(name: String) -> String {
+    decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name)
+}
+
+/// All that is imported, and the number of rules that are not.
 #[derive(Debug, Default)]
 pub(crate) struct Backup {
     pub(crate) domains: Vec<Domain>,
-    pub(crate) public_folders: usize,
+    /// Each after its superior.
+    pub(crate) public_folders: Vec<Folder>,
+    pub(crate) groups: Vec<Group>,
+    pub(crate) naming: Naming,
     /// Rules of the whole server.
     pub(crate) rules: usize,
+}
+
+/// Settings for the paths of folders in rules.
+#[derive(Debug)]
+pub(crate) struct Naming {
+    /// Separates levels.
+    pub(super) delimiter: String,
+    /// First level of public folders.
+    pub(super) public: String,
+}
+
+impl Default for Naming {
+    fn default() -> Self {
+        Self { delimiter: ".".into(), public: "#Public".into() }
+    }
+}
+
+/// Accounts with common rights on public folders.
+#[derive(Debug)]
+pub(crate) struct Group {
+    pub(super) name: String,
+    pub(super) members: Vec<String>,
+}
+
+/// The users that a permission is for.
+#[derive(Debug)]
+pub(crate) enum Holder {
+    Account(String),
+    Group(String),
+    Anyone,
 }
 
 #[derive(Debug, Default)]
@@ -36,7 +82,9 @@ pub(crate) struct Account {
     /// The address, and whether a copy stays.
     pub(crate) forward: Option<(String, bool)>,
     pub(crate) folders: Vec<Folder>,
-    /// What it has that is not imported, such as `rules`.
+    /// In the order in which they apply.
+    pub(crate) rules: Vec<Rule>,
+    /// What it has that is not imported, such as `signature`.
     pub(crate) left_out: Vec<&'static str>,
 }
 
@@ -73,6 +121,8 @@ pub(crate) struct Folder {
     pub(crate) is_subscribed: bool,
     /// In the order of their UIDs.
     pub(crate) messages: Vec<Message>,
+    /// Only public folders have any. Without them, those of the superior apply.
+    pub(crate) permissions: Vec<(Holder, Rights)>,
 }
 
 #[derive(Debug)]

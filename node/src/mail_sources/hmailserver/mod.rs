@@ -1,11 +1,20 @@
 //! A backup of hMailServer: `hMailServerBackup.xml` lists domains, accounts, folders and messages, and the data folder has
 //! a file for each message.
 //!
-//! Reading order: `backup` (what the XML file has), `xml` (reads it), `source` (the mail of one account).
+//! Reading order: `attributes`, `rule` and `backup` (what the XML file has), `xml` (reads it), `source` (the mail of one
+//! account), `sieve` (its rules as a script), `rights` (those on public folders).
 
+mod attributes;
 pub(crate) mod backup;
+mod rights;
+mod rule;
+mod sieve;
 mod source;
+#[cfg(test)]
+mod tests;
 mod xml;
 
-pub(crate) use source::HMailAccount;
+pub(crate) use rights::{Entries, public_rights};
+pub(crate) use sieve::{Folders, Translation, translate};
+pub(crate) use source::{DataFolder, HMailAccount, source_folders};
 pub(crate) use xml::read;

@@ -1,4 +1,4 @@
-//! The mail of one account in a backup of hMailServer.
+//! The mail of one account, or of the public folders, in a backup of hMailServer.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,9 @@ use std::{fs, io};
 use anyhow::Context as _;
 use async_trait::async_trait;
 use sterna_gateway::message::calendar::Day;
-use sterna_gateway::message::{date, header};
 use sterna_storage::types::Timestamp;
 
-use super::backup::{Account, Folder, Message};
+use super::backup::{Folder, Message};
 use crate::mail_sources::source::{
     Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable,
 };
@@ -19,31 +18,70 @@ use crate::mail_sources::text;
 /// Flags in the order of their bits, lowest first.
 const FLAGS: [&str; 5] = ["\\Seen", "\\Deleted", "\\Flagged", "\\Answered", "\\Draft"];
 
+/// Paths by name in lower case: Windows ignores the case of names. The backup's text never becomes a path.
+type Listing = HashMap<String, PathBuf>;
+
+/// The folder with the files of all messages.
+pub(crate) struct DataFolder {
+    domains: Listing,
+    /// The folders of the accounts of each domain that was opened.
+    homes: HashMap<String, Listing>,
+}
+
+impl DataFolder {
+    pub(crate) fn open(path: &Path) -> anyhow::Result<Self> {
+        Ok(Self { domains: entries(path)?, homes: HashMap::new() })
+    }
+
+    /// Finds the files of an account, which are `DOMAIN/LOCAL PART/XX/NAME`.
+    pub(crate) fn account<'a>(
+        &mut self,
+        address: &str,
+        folders: &'a [Folder],
+    ) -> anyhow::Result<HMailAccount<'a>> {
+        let address = address.to_lowercase();
+        let (local_part, domain) = address.rsplit_once('@').unwrap_or_default();
+        if let Some(path) = self.domains.get(domain)
+            && !self.homes.contains_key(domain)
+        {
+            self.homes.insert(domain.to_owned(), entries(path)?);
+        }
+        HMailAccount::open(folders, self.homes.get(domain).and_then(|homes| homes.get(local_part)))
+    }
+
+    /// Finds the files of the public folders, which are `#Public/XX/NAME`.
+    pub(crate) fn public<'a>(&self, folders: &'a [Folder]) -> anyhow::Result<HMailAccount<'a>> {
+        HMailAccount::open(folders, self.domains.get("#public"))
+    }
+}
+
+/// Returns the folders as the import sees them.
+pub(crate) fn source_folders(folders: &[Folder]) -> Vec<SourceFolder> {
+    let folder = |folder: &Folder| SourceFolder {
+        levels: folder.levels.clone(),
+        subscribed: Some(folder.is_subscribed),
+        ..SourceFolder::default()
+    };
+    folders.iter().map(folder).collect()
+}
+
 /// An account with the files of its messages.
 pub(crate) struct HMailAccount<'a> {
     folders: &'a [Folder],
-    /// By name in lower case. The backup's text never becomes a path.
-    files: HashMap<String, PathBuf>,
+    files: Listing,
     opened: &'a [Message],
 }
 
 impl<'a> HMailAccount<'a> {
-    /// Finds the files of an account, which are `DOMAIN/LOCAL PART/XX/NAME` below `data`. Windows ignores the case of
-    /// all these names.
-    pub(crate) fn open(account: &'a Account, data: &Path) -> anyhow::Result<Self> {
-        let (local_part, domain) = account.address.rsplit_once('@').unwrap_or_default();
-        let mut files = HashMap::new();
-        if let Some(domain) = entries(data)?.remove(&domain.to_lowercase())
-            && let Some(home) = entries(&domain)?.remove(&local_part.to_lowercase())
-        {
-            for (name, path) in entries(&home)? {
-                match path.is_dir() {
-                    true => files.extend(entries(&path)?),
-                    false => drop(files.insert(name, path)),
-                }
+    fn open(folders: &'a [Folder], home: Option<&PathBuf>) -> anyhow::Result<Self> {
+        let mut files = Listing::new();
+        for (name, path) in home.map(|home| entries(home)).transpose()?.unwrap_or_default() {
+            match path.is_dir() {
+                true => files.extend(entries(&path)?),
+                false => drop(files.insert(name, path)),
             }
         }
-        Ok(Self { folders: &account.folders, files, opened: &[] })
+        Ok(Self { folders, files, opened: &[] })
     }
 
     fn path(&self, message: &Message) -> Option<&PathBuf> {
@@ -69,12 +107,7 @@ impl<'a> HMailAccount<'a> {
 #[async_trait(?Send)]
 impl MailSource for HMailAccount<'_> {
     async fn folders(&mut self) -> anyhow::Result<Vec<SourceFolder>> {
-        let folder = |folder: &Folder| SourceFolder {
-            levels: folder.levels.clone(),
-            subscribed: Some(folder.is_subscribed),
-            ..SourceFolder::default()
-        };
-        Ok(self.folders.iter().map(folder).collect())
+        Ok(source_folders(self.folders))
     }
 
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
@@ -110,7 +143,7 @@ impl MailSource for HMailAccount<'_> {
 }
 
 /// Returns what a folder contains, by name in lower case.
-fn entries(folder: &Path) -> anyhow::Result<HashMap<String, PathBuf>> {
+fn entries(folder: &Path) -> anyhow::Result<Listing> {
     let named = |entry: fs::DirEntry| (entry.file_name().to_string_lossy().to_lowercase(), entry.path());
     let read = fs::read_dir(folder).and_then(|entries| entries.map(|entry| entry.map(named)).collect());
     read.with_context(|| format!("reading {}", folder.display()))
@@ -123,11 +156,7 @@ fn arrival(created: &str, text: &[u8]) -> Option<Timestamp> {
     let mut next = || numbers.next()?.ok();
     let day = Day::new(next()?.into(), next()?.try_into().ok()?, next()?.try_into().ok()?)?;
     let seconds = i64::from(next()?) * 3600 + i64::from(next()?) * 60 + i64::from(next()?);
-    let zone = |name: &str| {
-        let field = header::fields(&text[..header::length(text)]).find(|field| field.is(name))?;
-        Some(date::with_zone(field.text().rsplit(|octet| *octet == b';').next()?)?.1)
-    };
-    let east_minutes = zone("Received").or_else(|| zone("Date")).unwrap_or(0);
+    let east_minutes = text::received_date_with_zone(text).map_or(0, |(_, zone)| zone);
     Some(Timestamp::from_secs(day.start().as_secs() + seconds - i64::from(east_minutes) * 60))
 }
 

@@ -1,16 +1,20 @@
 //! Reads `hMailServerBackup.xml`. Each object is an element with attributes, inside one for the collection; unknown ones
 //! are ignored.
 
-use std::collections::HashMap;
 use std::io::BufRead;
 
 use anyhow::{Context as _, bail};
+use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
-use quick_xml::{Reader, XmlVersion};
+use sterna_storage::mailstore::Rights;
 use sterna_storage::types::Secret;
 
-use super::backup::{Account, Backup, Domain, Folder, List, ListSenders, Message, Password};
-use crate::imap::codec::mailbox_name::{NameEncoding, decode};
+use super::attributes::Attributes;
+use super::backup::{
+    Account, Backup, Domain, Folder, Group, Holder, List, ListSenders, Message, PUBLIC_LEVEL, Password,
+    decode_name,
+};
+use super::rule::Rule;
 use crate::limits;
 
 /// Reads the file, which must be UTF-8 by now.
@@ -37,40 +41,6 @@ pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
     }
 }
 
-/// The attributes of an element.
-struct Attributes(HashMap<String, String>);
-
-impl Attributes {
-    fn of(element: &BytesStart<'_>) -> anyhow::Result<Self> {
-        let mut all = HashMap::new();
-        for attribute in element.attributes().with_checks(false) {
-            let attribute = attribute?;
-            // Some versions do not escape every `&`.
-            let value =
-                attribute.normalized_value(XmlVersion::Implicit1_0).unwrap_or(attribute.value.clone());
-            all.insert(attribute.key.0.to_owned(), value.into_owned());
-        }
-        Ok(Self(all))
-    }
-
-    fn text(&self, name: &str) -> String {
-        self.0.get(name).cloned().unwrap_or_default()
-    }
-
-    fn number(&self, name: &str) -> u64 {
-        self.0.get(name).and_then(|text| text.parse().ok()).unwrap_or(0)
-    }
-
-    fn is_set(&self, name: &str) -> bool {
-        self.number(name) > 0
-    }
-
-    /// Returns a size in megabytes as octets; `None` for 0, which means no limit.
-    fn quota(&self, name: &str) -> Option<u64> {
-        Some(self.number(name).saturating_mul(1 << 20)).filter(|octets| *octets > 0)
-    }
-}
-
 /// What an open element is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Open {
@@ -78,7 +48,11 @@ enum Open {
     Account,
     /// With its index in the account.
     Folder(usize),
+    /// With its index among the public folders.
+    PublicFolder(usize),
     List,
+    Rule,
+    Group,
     Other,
 }
 
@@ -100,8 +74,8 @@ impl Parser {
         }
         self.has_root = true;
         let attributes = Attributes::of(element)?;
-        // Some collections have the name of an object, but none has attributes.
-        let open = if attributes.0.is_empty() { Open::Other } else { self.add(name, &attributes) };
+        // Collections have no attributes. That of a list's recipients is named `DistributionList`, as the list is.
+        let open = if attributes.is_empty() { Open::Other } else { self.add(name, &attributes) };
         self.open.push(open);
         Ok(())
     }
@@ -113,18 +87,9 @@ impl Parser {
     /// Adds an object to the innermost one that is open.
     fn add(&mut self, name: &str, attributes: &Attributes) -> Open {
         let within = self.open.iter().rev().copied().find(|open| *open != Open::Other);
-        let backup = &mut self.backup;
-        let Some((within, domain)) = within.zip(backup.domains.last_mut()) else {
-            match name {
-                "Domain" => {
-                    backup.domains.push(domain(attributes));
-                    return Open::Domain;
-                }
-                "Folder" => backup.public_folders += 1,
-                "Rule" => backup.rules += 1,
-                _ => {}
-            }
-            return Open::Other;
+        let in_domain = within.filter(|open| !matches!(open, Open::PublicFolder(_) | Open::Group));
+        let Some((within, domain)) = in_domain.zip(self.backup.domains.last_mut()) else {
+            return add_to_server(&mut self.backup, within, name, attributes);
         };
         match (within, name) {
             (Open::Domain, "Account") => {
@@ -146,7 +111,7 @@ impl Parser {
                     .into_iter()
                     .for_each(|list| list.members.push(attributes.text("Name")));
             }
-            (Open::Account | Open::Folder(_), _) => {
+            (Open::Account | Open::Folder(_) | Open::Rule, _) => {
                 let account = domain.accounts.last_mut().expect("an account is open");
                 return add_to_account(account, within, name, attributes);
             }
@@ -163,46 +128,97 @@ impl Parser {
             bail!("the file is incomplete: copy it again");
         }
         let accounts = self.backup.domains.iter_mut().flat_map(|domain| &mut domain.accounts);
-        for folder in accounts.flat_map(|account| &mut account.folders) {
+        for folder in accounts.flat_map(|account| &mut account.folders).chain(&mut self.backup.public_folders)
+        {
             folder.messages.sort_by_key(|message| message.uid);
         }
         Ok(self.backup)
     }
 }
 
-fn add_to_account(account: &mut Account, within: Open, name: &str, attributes: &Attributes) -> Open {
-    let mut leave_out = |what| {
-        if !account.left_out.contains(&what) {
-            account.left_out.push(what);
-        }
-    };
+/// Adds an object that belongs to no domain.
+fn add_to_server(backup: &mut Backup, within: Option<Open>, name: &str, attributes: &Attributes) -> Open {
+    let (folders, setting) = (&mut backup.public_folders, attributes.text("StringValue"));
     match (within, name) {
+        (None, "Domain") => {
+            backup.domains.push(domain(attributes));
+            return Open::Domain;
+        }
         (_, "Folder") => {
-            let mut levels = match within {
-                Open::Folder(parent) => account.folders[parent].levels.clone(),
-                _ => Vec::new(),
+            let above = match within {
+                Some(Open::PublicFolder(parent)) => folders[parent].levels.clone(),
+                _ => vec![PUBLIC_LEVEL.to_owned()],
             };
-            let name = attributes.text("Name");
-            levels.push(decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name));
-            let is_subscribed = attributes.is_set("Subscribed");
-            account.folders.push(Folder { levels, is_subscribed, messages: Vec::new() });
-            return Open::Folder(account.folders.len() - 1);
+            folders.push(folder(above, attributes));
+            return Open::PublicFolder(folders.len() - 1);
         }
-        (Open::Folder(folder), "Message") => {
-            // Old versions store whole paths.
-            let path = attributes.text("Filename");
-            account.folders[folder].messages.push(Message {
-                file_name: path.rsplit(['\\', '/']).next().unwrap_or_default().to_owned(),
-                uid: attributes.number("UID"),
-                flags: attributes.number("Flags"),
-                created: attributes.text("CreateTime"),
-            });
+        (Some(Open::PublicFolder(at)), "Message") => folders[at].messages.push(message(attributes)),
+        (Some(Open::PublicFolder(at)), "Permission") => folders[at].permissions.push(permission(attributes)),
+        (None, "Group") => {
+            backup.groups.push(Group { name: attributes.text("Name"), members: Vec::new() });
+            return Open::Group;
         }
-        (_, "Rule") => leave_out("rules"),
-        (_, "FetchAccount") => leave_out("external accounts"),
+        (Some(Open::Group), "Member") => {
+            backup.groups.last_mut().expect("a group is open").members.push(attributes.text("Name"));
+        }
+        (None, "Rule") => backup.rules += 1,
+        (None, "IMAPHierarchyDelimiter") if !setting.is_empty() => backup.naming.delimiter = setting,
+        (None, "imappublicfoldername") if !setting.is_empty() => backup.naming.public = setting,
         _ => {}
     }
     Open::Other
+}
+
+fn add_to_account(account: &mut Account, within: Open, name: &str, attributes: &Attributes) -> Open {
+    const FETCHED: &str = "external accounts";
+    match (within, name) {
+        (Open::Rule, _) => account.rules.last_mut().expect("a rule is open").add(name, attributes),
+        (_, "Folder") => {
+            let above = match within {
+                Open::Folder(parent) => account.folders[parent].levels.clone(),
+                _ => Vec::new(),
+            };
+            account.folders.push(folder(above, attributes));
+            return Open::Folder(account.folders.len() - 1);
+        }
+        (Open::Folder(at), "Message") => account.folders[at].messages.push(message(attributes)),
+        (_, "Rule") => {
+            account.rules.push(Rule::of(attributes));
+            return Open::Rule;
+        }
+        (_, "FetchAccount") if !account.left_out.contains(&FETCHED) => account.left_out.push(FETCHED),
+        _ => {}
+    }
+    Open::Other
+}
+
+/// `levels`: those of its superior.
+fn folder(mut levels: Vec<String>, attributes: &Attributes) -> Folder {
+    levels.push(decode_name(attributes.text("Name")));
+    Folder { levels, is_subscribed: attributes.is_set("Subscribed"), ..Folder::default() }
+}
+
+fn message(attributes: &Attributes) -> Message {
+    // Databases from before version 5.4 have whole paths. The backup has only the name, as far as the source shows.
+    let path = attributes.text("Filename");
+    Message {
+        file_name: path.rsplit(['\\', '/']).next().unwrap_or_default().to_owned(),
+        uid: attributes.number("UID"),
+        flags: attributes.number("Flags"),
+        created: attributes.text("CreateTime"),
+    }
+}
+
+/// The numbers are those of hMailServer's `ACLPermission.h`.
+fn permission(attributes: &Attributes) -> (Holder, Rights) {
+    let holder = match attributes.number("Type") {
+        1 => Holder::Group(attributes.text("Holder")),
+        2 => Holder::Anyone,
+        _ => Holder::Account(attributes.text("Holder")),
+    };
+    let bits = attributes.number("Rights");
+    let letters = "lrswipkxtea".chars().enumerate().filter(|(bit, _)| bits >> bit & 1 == 1);
+    (holder, letters.map(|(_, letter)| letter).collect::<String>().parse().expect("letters of RFC 4314"))
 }
 
 fn domain(attributes: &Attributes) -> Domain {
@@ -231,6 +247,7 @@ fn account(attributes: &Attributes) -> Account {
         quota_octets: attributes.quota("MaxAccountSize"),
         forward: attributes.is_set("ForwardEnabled").then_some(forward),
         folders: Vec::new(),
+        rules: Vec::new(),
         left_out: settings
             .into_iter()
             .filter(|(name, _)| attributes.is_set(name))
@@ -283,19 +300,21 @@ mod tests {
         </Folder></Folders></Account></Accounts>
         <DistributionLists><DistributionList Name="all@a.example" Active="1" ListMode="0" RequiresAuth="1">
         <DistributionList><Recipient Name="ann@a.example" /></DistributionList></DistributionList></DistributionLists>
-        </Domain></Domains><PublicFolders><Folder Name="All" /></PublicFolders></Backup>"#;
+        </Domain></Domains><Folders><Folder Name="All" /></Folders>
+        <Properties><IMAPHierarchyDelimiter LongValue="0" StringValue="/" /></Properties></Backup>"#;
 
     #[test]
     fn objects_belong_to_their_elements() {
         let backup = read(FILE.as_bytes()).expect("valid");
-        let ([domain], 1) = (&backup.domains[..], backup.public_folders) else { panic!("{backup:?}") };
+        let ([domain], 1) = (&backup.domains[..], backup.public_folders.len()) else { panic!("{backup:?}") };
         assert_eq!((&domain.catch_all, domain.quota_octets), (&None, Some(2 << 20)));
         let ([list], [ann]) = (&domain.lists[..], &domain.accounts[..]) else { panic!("{domain:?}") };
         assert_eq!(
             (&list.senders, &list.members[..]),
             (&ListSenders::Domain, &["ann@a.example".to_owned()][..])
         );
-        assert!(matches!(ann.password, Password::Unusable(_)) && ann.left_out == ["rules"], "{ann:?}");
+        assert!(matches!(ann.password, Password::Unusable(_)) && ann.rules.len() == 2, "{ann:?}");
+        assert_eq!(backup.naming.delimiter, "/");
         assert_eq!(ann.folders[1].levels, ["INBOX", "Entw\u{fc}rfe"]);
         let files: Vec<_> = ann.folders[0].messages.iter().map(|message| &message.file_name).collect();
         assert_eq!(files, ["{A}.eml", "{B}.eml"]);

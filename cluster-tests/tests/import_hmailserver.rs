@@ -1,0 +1,108 @@
+//! Rules and public folders of hMailServer, as their users see them after an import.
+
+use std::process::Command;
+
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::programs::{python, run};
+use sterna_cluster_tests::server::{Service, TestServer};
+use tempfile::TempDir;
+
+use crate::support::mail;
+
+const ANN: &str = "ann@old.test";
+const SCRIPT: &str = "hMailServer";
+
+struct Scene {
+    server: TestServer,
+    backup: TempDir,
+}
+
+impl Scene {
+    fn new() -> Self {
+        let backup = tempfile::tempdir().expect("a folder");
+        run(python("hmailserver_backup.py").arg(backup.path()).args(["0", "--public"])).succeeded();
+        Self { server: TestServer::start(&[]), backup }
+    }
+
+    fn import(&self) -> Command {
+        let mut command = self.server.command(&["import", "hmailserver"]);
+        command.args(["hMailServerBackup.xml", "DataBackup"].map(|name| self.backup.path().join(name)));
+        command
+    }
+
+    /// Runs an IMAP command with this login.
+    fn imap(&self, login: &str, command: &str) -> String {
+        let mut wire = LineClient::connect_tls(self.server.port(Service::Imaps), self.server.authority());
+        wire.expect("* OK");
+        mail::command(&mut wire, &format!("LOGIN {login}"));
+        mail::command(&mut wire, command).join("\n")
+    }
+
+    fn as_ann(&self, command: &str) -> String {
+        self.imap("ann@old.test \"ann's password\"", command)
+    }
+
+    /// Stores a script of Ann as she would.
+    fn put(&self, name: &str, text: &str, options: &[&str]) {
+        let file = self.backup.path().join("script");
+        std::fs::write(&file, text).expect("written");
+        run(self.server.command(&["sieve", "put", ANN, name]).arg(file).args(options)).succeeded();
+    }
+
+    fn active_script(&self) -> Option<String> {
+        let listed = self.server.cli(&["sieve", "list", ANN, "--json"]).stdout;
+        let scripts: Vec<serde_json::Value> = serde_json::from_str(&listed).expect("a list");
+        let active = scripts.iter().find(|script| script["active"] == true)?;
+        active["name"].as_str().map(str::to_owned)
+    }
+}
+
+#[test]
+fn rules_filter_mail_and_replace_no_script() {
+    let scene = Scene::new();
+    let import = || run(&mut scene.import()).succeeded().stderr;
+    let script = || scene.server.cli(&["sieve", "get", ANN, SCRIPT]).stdout;
+    assert!(import().contains("rule \"Archive\": it runs a function"));
+    mail::send_text(scene.server.port(Service::Mx), ANN, "An Offer", "Hello.").expect("accepted");
+    wait_for("the folder of the rule", || {
+        scene.as_ann("LIST \"\" Sent/R&-D RETURN (STATUS (MESSAGES))").contains("MESSAGES 1").then_some(())
+    });
+
+    scene.server.cli(&["sieve", "activate", ANN]);
+    import();
+    assert_eq!(scene.active_script(), None, "she has turned it off");
+    scene.put(SCRIPT, &script().replace("offer", "invoice"), &[]);
+    assert!(import().contains("was edited here") && script().contains("invoice"));
+    scene.server.cli(&["sieve", "delete", ANN, SCRIPT]);
+    scene.put("own", "keep;", &["--activate"]);
+    assert!(import().contains("\"own\" stays the active one") && script().contains("offer"));
+    assert_eq!(scene.active_script().as_deref(), Some("own"));
+
+    // What an import leaves that is killed before it activates the script.
+    scene.server.cli(&["sieve", "activate", ANN]);
+    let empty =
+        "# Rules from hMailServer. No import replaces them after an edit. Checksum af1349b9f5f9a1a6\r\n";
+    scene.put(SCRIPT, empty, &[]);
+    import();
+    assert!(scene.active_script().as_deref() == Some(SCRIPT) && script().contains("offer"));
+}
+
+#[test]
+fn public_folders_keep_their_mail_and_rights() {
+    let scene = Scene::new();
+    let refused = run(scene.import().args(["--public-folders", ANN])).failed();
+    assert!(refused.stderr.contains("no shared mailbox"), "{}", refused.stderr);
+    let trash = "Shared/public@old.test/Public/Trash";
+    let as_bob = |command: &str| scene.imap("bob@old.test short", command);
+    for copied in ["copied: 2; copied before: 0", "copied: 0; copied before: 2"] {
+        let told = run(&mut scene.import()).succeeded().stdout;
+        assert!(told.contains(&format!("public@old.test: Messages {copied}")), "{told}");
+        let rights = [scene.as_ann(&format!("MYRIGHTS {trash}")), as_bob(&format!("MYRIGHTS {trash}"))];
+        assert!(rights[0].ends_with(" lri") && rights[1].ends_with(" lr"), "{rights:?}");
+        assert!(scene.as_ann(&format!("STATUS {trash} (MESSAGES)")).contains("MESSAGES 1"));
+        assert!(as_bob(&format!("STATUS {trash}/Closed (MESSAGES)")).contains("MESSAGES 1"));
+        let listed = scene.as_ann("LIST \"\" Shared/*");
+        assert!(listed.contains("Public/Trash") && !listed.contains("Closed"), "{listed}");
+    }
+}

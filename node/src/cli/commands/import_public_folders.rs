@@ -1,0 +1,135 @@
+//! Makes the public folders of hMailServer folders of one shared mailbox, with their rights.
+
+use std::collections::{BTreeSet, HashMap};
+
+use anyhow::bail;
+use hyper::Method;
+use serde::Deserialize as _;
+use serde_json::json;
+use sterna_storage::mailstore::{MailboxName, Rights};
+use sterna_storage::types::{Address, DomainName};
+
+use super::account::at_account;
+use crate::cli::api_client::percent_encode;
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::failure::Refusal;
+use crate::cli::mail_import::mailbox_names;
+use crate::http::types::{NewMailboxView, Page, ShareChange, ShareView};
+use crate::mail_sources::hmailserver::backup::Backup;
+use crate::mail_sources::hmailserver::{Entries, public_rights, source_folders};
+
+impl ApiCommands {
+    /// Creates the shared mailbox, and sets the rights. That precedes the mail: a folder without its own rights has those of
+    /// its superior. `domains`: all of the backup. Returns what the administrator must look into.
+    pub(super) async fn share_public_folders(
+        &self,
+        backup: &Backup,
+        domains: &[DomainName],
+        address: &Address,
+    ) -> anyhow::Result<Vec<String>> {
+        self.create_shared_mailbox(address).await?;
+        let (path, accounts) = (at_account(address), self.addresses_in(domains).await?);
+        let mut stored = HashMap::<MailboxName, Entries>::new();
+        for share in Page::<ShareView>::deserialize(self.client.get(&format!("{path}/shares")).await?)?.items
+        {
+            if let Some(mailbox) = share.mailbox {
+                stored
+                    .entry(mailbox)
+                    .or_default()
+                    .insert((share.with.to_lowercase(), share.negative), share.rights);
+            }
+        }
+        let names = mailbox_names(&source_folders(&backup.public_folders), &[]);
+        let (mut lists, mut warnings) = (HashMap::<&[String], Entries>::new(), Vec::new());
+        // Superiors come first.
+        for (folder, name) in
+            backup.public_folders.iter().zip(names).filter(|(one, _)| !one.permissions.is_empty())
+        {
+            let (wanted, left_out) =
+                public_rights(folder, &backup.groups, &accounts, address.domain().as_str());
+            warnings.extend(left_out.iter().map(|what| format!("not imported: {name}: {what}")));
+            let inherited = (1..folder.levels.len()).rev().find_map(|end| lists.get(&folder.levels[..end]));
+            if !stored.contains_key(&name) {
+                let new = NewMailboxView { name: name.clone(), subscribe: false, create: true };
+                self.client.call(Method::POST, &format!("{path}/mailboxes"), Some(&new)).await?;
+            }
+            for ((with, negative), rights) in changes(stored.get(&name), inherited, &wanted) {
+                let change = ShareChange { mailbox: Some(name.clone()), with, negative, rights };
+                self.client.call(Method::PUT, &format!("{path}/shares"), Some(&change)).await?;
+            }
+            lists.insert(&folder.levels[..], wanted);
+        }
+        Ok(warnings)
+    }
+
+    async fn create_shared_mailbox(&self, address: &Address) -> anyhow::Result<()> {
+        if self.find_account(address).await?.is_some_and(|found| found.account.shared) {
+            return Ok(());
+        }
+        let new = json!({ "address": address, "name": "Public folders", "shared": true });
+        match self.client.call(Method::POST, "/accounts", Some(&new)).await {
+            Err(error) if Refusal::is(&error, "exists") => {
+                bail!("the address is in use and no shared mailbox: name another one with --public-folders")
+            }
+            created => created.map(drop),
+        }
+    }
+
+    /// Returns the addresses of the accounts in those of these domains that exist here, in lower case.
+    async fn addresses_in(&self, domains: &[DomainName]) -> anyhow::Result<BTreeSet<String>> {
+        let mut addresses = BTreeSet::new();
+        for domain in domains {
+            let path = format!("/domains/{}/accounts", percent_encode(domain.as_str()));
+            let accounts = match self.client.list_all(&path).await {
+                Err(error) if Refusal::is(&error, "not_found") => continue,
+                accounts => accounts?,
+            };
+            let personal = accounts.iter().filter(|account| account["shared"] != true);
+            addresses
+                .extend(personal.filter_map(|account| account["address"].as_str()).map(str::to_lowercase));
+        }
+        Ok(addresses)
+    }
+}
+
+/// Returns the entries to set, in their order. The first change of a folder copies the list of its superior, so what the
+/// import has put there is removed. Other entries stay: they were made here.
+fn changes(
+    stored: Option<&Entries>,
+    inherited: Option<&Entries>,
+    wanted: &Entries,
+) -> Vec<((String, bool), Rights)> {
+    let has =
+        |(key, rights): &(&(String, bool), &Rights)| stored.map(|stored| stored.get(*key) == Some(*rights));
+    let copied = inherited
+        .into_iter()
+        .flatten()
+        .filter(|entry| !wanted.contains_key(entry.0) && has(entry) != Some(false));
+    let new = wanted.iter().filter(|entry| has(entry) != Some(true));
+    let mut changes: Vec<_> = copied
+        .map(|(key, _)| (key.clone(), Rights::NONE))
+        .chain(new.map(|(key, rights)| (key.clone(), *rights)))
+        .collect();
+    // What takes rights away comes first.
+    changes.sort_by_key(|((_, is_negative), rights)| *is_negative == rights.is_empty());
+    changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_copied_entries_are_removed() {
+        let list = |users: &[&str]| -> Entries {
+            users.iter().map(|user| (((*user).to_owned(), false), Rights::READ)).collect()
+        };
+        let shown = |stored: Option<&Entries>| -> Vec<String> {
+            let changes = changes(stored, Some(&list(&["anyone"])), &list(&["ann"]));
+            changes.iter().map(|((user, _), rights)| format!("{user}={rights}")).collect()
+        };
+        assert_eq!(shown(None), ["anyone=", "ann=r"]);
+        assert_eq!(shown(Some(&list(&["anyone", "ann", "added here"]))), ["anyone="]);
+        assert!(shown(Some(&list(&["ann", "added here"]))).is_empty());
+    }
+}

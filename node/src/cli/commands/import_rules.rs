@@ -1,0 +1,117 @@
+//! Stores the rules of an account of hMailServer as a mail filter script, without replacing anything that a user wrote.
+
+use hyper::Method;
+use serde::Deserialize as _;
+use serde_json::json;
+use sterna_gateway::sieve::Script;
+use sterna_storage::types::Address;
+
+use super::account::at_account;
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::mail_import::mailbox_names;
+use crate::http::types::{MailboxView, Page, ScriptEntryView, ScriptView};
+use crate::mail_sources::hmailserver::backup::{Account, Naming};
+use crate::mail_sources::hmailserver::{Folders, Translation, source_folders, translate};
+use crate::mail_sources::source::SourceFolder;
+
+const SCRIPT: &str = "hMailServer";
+
+/// Returns the script below a line with its checksum.
+fn with_checksum(script: &str) -> String {
+    let checksum = blake3::hash(script.as_bytes()).to_hex();
+    format!(
+        "# Rules from hMailServer. No import replaces them after an edit. Checksum {}\r\n{script}",
+        &checksum[..16]
+    )
+}
+
+/// Returns whether a stored script is as an import wrote it.
+fn is_unedited(text: &str) -> bool {
+    text.split_once("\r\n").is_some_and(|(_, script)| with_checksum(script) == text)
+}
+
+impl ApiCommands {
+    /// Imports the rules. Returns what the administrator must look into.
+    pub(super) async fn import_rules(
+        &self,
+        account: &Account,
+        naming: &Naming,
+        dry_run: bool,
+    ) -> anyhow::Result<Vec<String>> {
+        if account.rules.is_empty() {
+            return Ok(Vec::new());
+        }
+        let address: Address = account.address.parse()?;
+        let path = at_account(&address);
+        let mailboxes = match dry_run {
+            true => Vec::new(),
+            false => {
+                Page::<MailboxView>::deserialize(self.client.get(&format!("{path}/mailboxes")).await?)?.items
+            }
+        };
+        let mailbox = |levels| {
+            let mut folders = source_folders(&account.folders);
+            folders.push(SourceFolder { levels, ..SourceFolder::default() });
+            mailbox_names(&folders, &mailboxes).pop().map(|name| name.to_string()).unwrap_or_default()
+        };
+        let Translation { script, left_out, needs_review } =
+            translate(&Folders { account, naming, mailbox: &mailbox });
+        let mut warnings: Vec<String> = left_out.iter().map(|rule| format!("not imported: {rule}")).collect();
+        let Some(text) = script.as_deref().map(with_checksum) else { return Ok(warnings) };
+        if let Err(error) = Script::parse(&text) {
+            warnings.push(format!("not imported: all rules: {}", error.reason));
+            return Ok(warnings);
+        }
+        if needs_review {
+            warnings.push(format!(
+                "the import does not activate the script {SCRIPT}: a rule that is left out kept mail from later rules that delete or forward it"
+            ));
+        }
+        if !dry_run {
+            warnings.extend(self.store_rules(&path, &text, needs_review).await?);
+        }
+        Ok(warnings)
+    }
+
+    /// Stores the script, and activates it if it is new. Returns a warning if it does not filter the account's mail.
+    async fn store_rules(
+        &self,
+        path: &str,
+        text: &str,
+        needs_review: bool,
+    ) -> anyhow::Result<Option<String>> {
+        let scripts =
+            Vec::<ScriptEntryView>::deserialize(self.client.get(&format!("{path}/scripts")).await?)?;
+        let active = scripts.iter().find(|script| script.active).map(|script| script.name.as_str());
+        let at_script = format!("{path}/scripts/{SCRIPT}");
+        let stored = match scripts.iter().any(|script| script.name == SCRIPT) {
+            true => Some(ScriptView::deserialize(self.client.get(&at_script).await?)?.text),
+            false => None,
+        };
+        let put = async |text: &str| {
+            self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
+        };
+        // The script is empty until it is active. So the next run can tell an interruption from a user who has turned it off.
+        let empty = with_checksum("");
+        match stored.as_deref().filter(|stored| *stored != empty) {
+            Some(stored) if stored == text => return Ok(None),
+            Some(stored) if !is_unedited(stored) => {
+                return Ok(Some(format!(
+                    "not imported: all rules: the script {SCRIPT} was edited here, and is kept"
+                )));
+            }
+            Some(_) if needs_review && active == Some(SCRIPT) => {
+                return Ok(Some(format!("not imported: all rules: the active script {SCRIPT} is kept")));
+            }
+            None if active.is_none() && !needs_review => {
+                put(&empty).await?;
+                let name = json!({ "name": SCRIPT });
+                self.client.call(Method::PUT, &format!("{path}/active-script"), Some(&name)).await?;
+            }
+            Some(_) | None => {}
+        }
+        put(text).await?;
+        let other = active.filter(|name| *name != SCRIPT);
+        Ok(other.map(|name| format!("the script {SCRIPT} is stored, but {name:?} stays the active one")))
+    }
+}

@@ -1,0 +1,136 @@
+//! The rules of an account, from the elements `Rule`, `Criteria` and `Action`.
+
+use super::attributes::Attributes;
+
+/// All rules that match a message apply, in their order, until one stops.
+#[derive(Debug)]
+pub(crate) struct Rule {
+    pub(super) name: String,
+    pub(super) is_active: bool,
+    /// Whether all criteria must match, or one. Without criteria the rule never applies.
+    pub(super) needs_all: bool,
+    pub(super) criteria: Vec<Criterion>,
+    pub(super) actions: Vec<Action>,
+}
+
+#[derive(Debug)]
+pub(super) struct Criterion {
+    pub(super) field: Field,
+    pub(super) comparison: Comparison,
+    pub(super) value: String,
+}
+
+#[derive(Debug)]
+pub(super) enum Field {
+    /// The first field with this name. A missing one counts as empty.
+    Header(String),
+    Body,
+    /// In octets.
+    Size,
+    /// Sieve has no such test: what it is.
+    Other(&'static str),
+}
+
+/// Only regular expressions regard case. They and wildcards must match the whole value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    Equals,
+    NotEquals,
+    Contains,
+    NotContains,
+    Less,
+    Greater,
+    Regex,
+    Wildcard,
+    Unknown,
+}
+
+#[derive(Debug)]
+pub(super) enum Action {
+    /// Overrides every move.
+    Delete,
+    /// Sends a copy to this address.
+    Forward(String),
+    Reply {
+        from: String,
+        subject: String,
+        body: String,
+    },
+    /// To this path, in modified UTF-7. The last move counts.
+    Move(String),
+    /// Skips the later rules, but not the other actions of this one.
+    Stop,
+    SetHeader {
+        name: String,
+        value: String,
+    },
+    /// Sieve has no such action: what it does.
+    Other(&'static str),
+}
+
+impl Rule {
+    pub(super) fn of(attributes: &Attributes) -> Self {
+        Self {
+            name: attributes.text("Name"),
+            is_active: attributes.is_set("Active"),
+            needs_all: attributes.is_set("UseAND"),
+            criteria: Vec::new(),
+            actions: Vec::new(),
+        }
+    }
+
+    /// Adds an element that is inside the rule.
+    pub(super) fn add(&mut self, name: &str, attributes: &Attributes) {
+        match name {
+            "Criteria" => self.criteria.push(criterion(attributes)),
+            "Action" => self.actions.push(action(attributes)),
+            _ => {}
+        }
+    }
+}
+
+/// The numbers are those of hMailServer's `RuleCriteria.h`.
+fn criterion(attributes: &Attributes) -> Criterion {
+    let field = match attributes.number("FieldType") {
+        _ if !attributes.is_set("UsePredefinedField") => Field::Header(attributes.text("HeaderField")),
+        1 => Field::Header("From".into()),
+        2 => Field::Header("To".into()),
+        3 => Field::Header("Cc".into()),
+        4 => Field::Header("Subject".into()),
+        5 => Field::Body,
+        6 => Field::Size,
+        7 => Field::Other("the list of recipients"),
+        8 => Field::Other("the number of delivery attempts"),
+        _ => Field::Other("an unknown field"),
+    };
+    let comparison = match attributes.number("MatchType") {
+        1 => Comparison::Equals,
+        2 => Comparison::Contains,
+        3 => Comparison::Less,
+        4 => Comparison::Greater,
+        5 => Comparison::Regex,
+        6 => Comparison::NotContains,
+        7 => Comparison::NotEquals,
+        8 => Comparison::Wildcard,
+        _ => Comparison::Unknown,
+    };
+    Criterion { field, comparison, value: attributes.text("MatchString") }
+}
+
+/// The numbers are those of hMailServer's `RuleAction.h`.
+fn action(attributes: &Attributes) -> Action {
+    let text = |name| attributes.text(name);
+    match attributes.number("Type") {
+        1 => Action::Delete,
+        2 => Action::Forward(text("To")),
+        3 => Action::Reply { from: text("FromAddress"), subject: text("Subject"), body: text("Body") },
+        4 => Action::Move(text("IMAPFolder")),
+        5 => Action::Other("runs a function"),
+        6 => Action::Stop,
+        7 => Action::SetHeader { name: text("Header"), value: text("Value") },
+        8 => Action::Other("selects a route"),
+        9 => Action::Other("creates a copy"),
+        10 => Action::Other("selects an IP address"),
+        _ => Action::Other("has an unknown action"),
+    }
+}
