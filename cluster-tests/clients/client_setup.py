@@ -7,6 +7,7 @@ import json
 import plistlib
 import smtplib
 import ssl
+import subprocess
 import sys
 import uuid
 from urllib.parse import quote
@@ -85,6 +86,9 @@ def apple(address):
     """Returns the same by a configuration profile, and the profile's identifiers."""
     headers, profile = ask("GET", f"/email.mobileconfig?email={quote(address)}", DOMAIN)
     assert headers["Content-Type"] == "application/x-apple-aspen-config"
+    _, signed = ask("GET", f"/email.mobileconfig?email={quote(address)}&signed=yes", DOMAIN)
+    verify = ["openssl", "cms", "-verify", "-binary", "-inform", "DER", "-purpose", "any", "-CAfile", AUTHORITY]
+    assert subprocess.run(verify, input=signed, stdout=subprocess.PIPE, check=True).stdout == profile
     profile = plistlib.loads(profile)
     assert profile["PayloadType"] == "Configuration"
     account, *calendars = profile["PayloadContent"]

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use sterna_cluster_tests::browser::{Browser, View};
 use sterna_cluster_tests::cluster::refused;
 use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, PASSWORD, Service, TestServer, address};
 
 use crate::support::mail;
@@ -30,11 +31,43 @@ fn photograph(browser: &Browser, page: &str) {
     browser.set_view(DESKTOP);
 }
 
+/// Waits until the browser has drawn this many QR codes: its policy for images might forbid them.
+fn await_qr_codes(browser: &Browser, count: usize) {
+    let script = "return [...document.querySelectorAll('img[alt=\"QR code\"]')].filter((one) => one.naturalWidth).length";
+    wait_for("QR codes", || (browser.run(script) == count).then_some(()));
+}
+
+/// On the page of bob, who has logged in by IMAP: sets up a phone, and ends sessions.
+fn check_devices(server: &TestServer, browser: &Browser) {
+    await_qr_codes(browser, 1);
+    let link = format!("https://{HOST_NAME}/email.mobileconfig?email=bob%40{DOMAIN}&signed=yes");
+    assert_eq!(browser.run("return document.querySelector('a[download]').href"), link);
+    browser.await_text("This browser");
+    browser.await_text("IMAP\n");
+    photograph(browser, "mine");
+    browser.click("Set up");
+    await_qr_codes(browser, 2);
+    photograph(browser, "second-factor");
+    browser.click("Cancel");
+
+    let mut wire = mail::log_in(server, "bob");
+    wire.send_line("a IDLE");
+    wire.expect("+");
+    browser.click("Disconnect all");
+    browser.await_text("Other browsers are logged out");
+    browser.click("Disconnect");
+    browser.await_text("All other sessions have ended.");
+    wire.expect("* BYE");
+    let sessions = server.cli(&["account", "sessions", &address("bob")]).succeeded().stdout;
+    assert!(sessions.lines().count() == 2 && sessions.contains("127.0.0.1"), "{sessions}");
+}
+
 #[test]
 fn administrator_clicks_through_console() {
     let names = NameServer::start();
     names.add_mx(DOMAIN, 10, HOST_NAME);
-    let options = Options { name_server: Some(names.address()), ..Options::default() };
+    let settings = format!("[public]\nhttps = [\"127.0.0.1:{}\"]\n", free_port());
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
     let server = TestServer::start_with(&["ann", "bob"], &options);
     server.cli(&["account", "role", &address("ann"), "--whole-server"]).succeeded();
     server.cli(&["account", "set", &address("bob"), "--name", MARKUP]).succeeded();
@@ -92,6 +125,15 @@ fn administrator_clicks_through_console() {
     browser.await_text(&address("bob"));
     browser.click(&address("bob"));
     photograph(&browser, "trace");
+    browser.click("Doctor");
+    browser.await_text("The checks have not run yet");
+    browser.click("Check now");
+    browser.click("Accept finding");
+    browser.type_into("Reason", MARKUP);
+    browser.click("Save");
+    browser.await_text("Reopen");
+    assert!(server.cli(&["doctor", "--accepted"]).stdout.contains(MARKUP));
+    photograph(&browser, "doctor");
     browser.click("Cluster");
     browser.await_text("This is a single server");
 
@@ -109,7 +151,7 @@ fn administrator_clicks_through_console() {
     browser.type_into("Text", "I am \"away\".");
     browser.click("Save");
     browser.await_text("Saved.");
-    photograph(&browser, "mine");
+    check_devices(&server, &browser);
     browser.click("Show");
     browser.await_text("Deleted from INBOX");
     browser.await_text(MARKUP);

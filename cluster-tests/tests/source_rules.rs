@@ -111,7 +111,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that read the wall clock, and why. Stored data expires by the store's own clock
 /// (`docs/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 56] = [
+const WALL_CLOCK: [(&str, &str); 61] = [
     ("storage/src/types/time.rs", "reads it"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),
     ("storage/src/kv/clock/sync.rs", "starts the store's clock"),
@@ -150,11 +150,16 @@ const WALL_CLOCK: [(&str, &str); 56] = [
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),
     ("gateway/src/login/authenticator.rs", "temporary passwords"),
     ("gateway/src/login/app_password.rs", "when a password was used, for people"),
+    ("gateway/src/login/recent_logins.rs", "when a program has logged in, for people"),
     ("gateway/src/deliver/envelope.rs", "when an attempt failed, for reports"),
     ("gateway/src/queue/attempt.rs", "when an attempt failed, for reports"),
     ("gateway/src/queue/bounce.rs", "the date of a report"),
     ("gateway/src/reports/send.rs", "the date of a report"),
     ("node/src/doctor/server.rs", "the age of queued messages"),
+    ("node/src/doctor/checker.rs", "certificates"),
+    ("node/src/doctor/machine.rs", "compares it with a time server"),
+    ("node/src/doctor/schedule.rs", "the hour of the daily checks"),
+    ("node/src/http/api/check_results.rs", "when the checks ran"),
     ("node/src/http/session.rs", "logins in browsers, which expire"),
     ("node/src/http/api/app_password.rs", "when a password was created, for people"),
     ("node/src/http/api/account.rs", "temporary passwords"),
@@ -164,7 +169,7 @@ const WALL_CLOCK: [(&str, &str); 56] = [
     ("node/src/http/api/domain.rs", "when a DKIM key was made"),
     ("node/src/http/api/queue.rs", "store times converted for display"),
     ("node/src/imap/cmd/append.rs", "INTERNALDATE"),
-    ("node/src/jmap/", "INTERNALDATE, the date of a draft"),
+    ("node/src/jmap/", "INTERNALDATE, the date of a draft, expiry of push subscriptions"),
     ("node/src/imap/cmd/search_key.rs", "OLDER and YOUNGER, which compare INTERNALDATE"),
     ("node/src/cli/commands/cluster.rs", "certificates"),
     ("node/src/metrics/process.rs", "when the process started"),

@@ -125,6 +125,18 @@ pub const IDENTITY_PROVIDER_OCTETS: usize = 256 * 1024;
 pub const LOGIN_CACHE_ENTRIES: u64 = 100_000;
 /// Lifetime of a cached login: clients that reconnect every few minutes cost no password hash each time.
 pub const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
+/// A node records a login with the same account, protocol, address and credential once in this interval.
+pub const LOGIN_RECORD_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// Logins that a node remembers for that, about 64 octets each. Beyond it the interval begins again.
+pub const LOGIN_RECORDED_ENTRIES: usize = 200_000;
+/// Interval at which a node stores the recorded logins.
+pub const LOGIN_STORE_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the shutdown waits for the last ones to be stored.
+pub const LOGIN_LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Accounts whose logins wait to be stored. Logins of further ones are not recorded.
+pub const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
+/// Accounts whose logins are stored in one transaction.
+pub const LOGIN_BATCH_ACCOUNTS: usize = 200;
 /// Wrong passwords for one login from one source before that login is locked for that source.
 pub const LOGIN_FAILURES: usize = 5;
 /// The same for a source from which the login has succeeded before: the owner's typing errors must not lock

@@ -175,7 +175,7 @@ pub(crate) fn handed_over() {
 pub fn login_ended(protocol: &'static str, outcome: &Result<Accepted, LoginError>) {
     let result = match outcome {
         Ok(Accepted::Continue(_)) => return,
-        Ok(Accepted::Account(_)) => "ok",
+        Ok(Accepted::Account(..)) => "ok",
         Err(LoginError::Invalid | LoginError::Disabled | LoginError::AppPasswordNeeded) => "refused",
         Err(LoginError::Locked { .. }) => "locked",
         Err(LoginError::Unavailable) => "unavailable",

@@ -217,6 +217,20 @@ pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 pub const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 /// Domains or hosts that `sterna doctor` checks at the same time.
 pub const DOCTOR_PARALLEL: usize = 8;
+/// Runs in a row with the same finding that cause an alert.
+pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
+/// How often each node checks whether the daily run is due, and reads the result for its metrics.
+pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a node waits after a failed run before it starts another one.
+pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Domains or hosts in a page of stored findings. Each may have 100,000 octets.
+pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
+/// Longest subject, check or note of an accepted finding.
+pub const DOCTOR_TEXT_OCTETS: usize = 400;
+/// Addresses of a network in `outbound.public_addresses` that are looked up in block lists.
+pub const DOCTOR_NETWORK_ADDRESSES: usize = 16;
+/// Longest file with a TSIG key.
+pub const TSIG_KEY_FILE_OCTETS: u64 = 64 * 1024;
 /// Accounts between two progress lines of an import.
 pub const IMPORT_PROGRESS_STEP: u64 = 10_000;
 /// Rejected lines that an import lists in its JSON.
@@ -313,6 +327,37 @@ pub const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
 /// Mailboxes of an account that an event stream watches. Changes of others are reported after the check interval.
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
+/// Push subscriptions of an account.
+pub const PUSH_SUBSCRIPTIONS: usize = 16;
+/// Push subscriptions that an account can create within an hour. Each causes a request to a URL of its choice.
+pub const PUSH_CREATIONS_PER_HOUR: usize = 30;
+/// How long a push subscription lasts unless the client extends it (RFC 8620 §7.2).
+pub const PUSH_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// Longest URL of a push subscription.
+pub const PUSH_URL_OCTETS: usize = 2048;
+/// Longest `deviceClientId`, and longest list of types.
+pub const PUSH_TEXT_OCTETS: usize = 512;
+/// How long a push service keeps a message for a device that is offline.
+pub const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
+/// How long changes are collected before a push message is sent.
+pub const PUSH_DELAY: Duration = Duration::from_secs(1);
+/// Timeout of a request to a push service.
+pub const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
+/// Delay after the first failed push message of a subscription. Each further one doubles it.
+pub const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
+/// The longest such delay.
+pub const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
+/// Requests of a node to push services at the same time.
+pub const PUSH_CONCURRENT_REQUESTS: usize = 128;
+/// Idle connections to one push service.
+pub const PUSH_IDLE_CONNECTIONS: usize = 4;
+/// Accounts whose states are read for push at the same time.
+pub const PUSH_CONCURRENT_READS: usize = 16;
+/// Accounts with push subscriptions that are watched, with four keys each. Further ones are only read at
+/// [`JMAP_PUSH_CHECK_INTERVAL`].
+pub const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
+/// Accounts with push subscriptions that one transaction lists.
+pub const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 /// WebSockets of an account on a node.
 pub const JMAP_SOCKETS: usize = 32;
 /// Maximum message of a client on a WebSocket, in octets. Less than by HTTP: it is received outside the node's budget.

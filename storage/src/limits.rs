@@ -299,6 +299,10 @@ pub const SECOND_FACTOR_FAILURES: u32 = 5;
 pub const SECOND_FACTOR_LOCK: Duration = Duration::from_secs(15 * 60);
 /// Maximum logins of an account in browsers at the same time. A further one ends the oldest.
 pub const WEB_SESSIONS: usize = 32;
+/// Logins of mail programs that an account's owner can see, each with another protocol, address or credential.
+pub const RECENT_LOGINS: usize = 50;
+/// How long such a login is shown.
+pub const RECENT_LOGIN_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum size of one directory record, in octets: well below [`VALUE_OCTETS`].
 pub const DIRECTORY_RECORD_OCTETS: usize = 64 << 10;
 /// Maximum recipients that one address expands to, over all nested aliases.
@@ -604,3 +608,6 @@ pub const MERGED_BODY_OWNERS: usize = 100;
 pub const COPIES_LISTED: usize = 1_000;
 /// How long an uploaded file that no message contains is kept at least (RFC 8620 §6 asks for an hour).
 pub const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);
+
+/// Findings of `sterna doctor` that can be accepted at a time. One transaction reads all of them.
+pub const ACCEPTED_FINDINGS: usize = 5_000;

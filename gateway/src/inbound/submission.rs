@@ -24,7 +24,6 @@ use crate::login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge};
 use crate::login::session_validity::{self, SessionValidity};
 use crate::login::{Authenticator, LoginError};
 use crate::message::{authors, cleanup, dkim, header, line_length, offload, seven_bit};
-use crate::metrics;
 use crate::net::{Connection, Reservation, Stream};
 use crate::smtp::codec::parameter::MailParameters;
 use crate::smtp::codec::{EnhancedCode as E, ForwardPath, Reply, ReversePath, SmtpAddress};
@@ -153,10 +152,10 @@ impl Policy for SubmissionPolicy {
         credentials: &Credentials,
     ) -> Result<Option<NextChallenge>, Reply> {
         let verified = self.shared.authenticator.authenticate(credentials, peer.address.ip()).await;
-        metrics::login_ended("smtp", &verified);
+        self.shared.authenticator.login_ended("smtp", peer.address.ip(), &verified);
         match verified {
             Ok(Accepted::Continue(next)) => Ok(Some(next)),
-            Ok(Accepted::Account(account)) => {
+            Ok(Accepted::Account(account, _)) => {
                 tracing::info!(peer = %peer.address, account = %account.address, "logged in");
                 self.account = Some(account);
                 Ok(None)

@@ -10,19 +10,21 @@ use std::time::{Duration, Instant};
 use moka::future::Cache;
 use parking_lot::Mutex;
 use sterna_storage::directory::{Account, Directory};
-use sterna_storage::types::{Secret, Timestamp};
+use sterna_storage::types::{Credential, Secret, Timestamp};
 use tokio::time::timeout;
 
 use super::app_password;
+use super::error::LoginError;
 use super::identity_provider::{self, IdentityProvider, IdentityProviderConfig, TokenError};
 use super::ldap::{LdapConfig, LdapDirectory};
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
+use super::recent_logins::RecentLogins;
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof, logged_login};
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
-use crate::limits;
 use crate::message::date;
 use crate::net::TlsError;
 use crate::net::ip_network::{Network, source_key, source_networks};
+use crate::{limits, metrics};
 
 /// Login settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,29 +71,6 @@ impl Default for LoginConfig {
     }
 }
 
-/// Why a login failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum LoginError {
-    /// Wrong login or password, or a SASL authorization id of another account. Callers must not reveal which.
-    #[error("wrong login or password")]
-    Invalid,
-    /// Too many failures; the password was not verified (`[UNAVAILABLE]`, `454 4.7.0`).
-    #[error("too many failed logins")]
-    Locked {
-        /// Time until the next attempt is allowed.
-        retry_after: Duration,
-    },
-    /// The password was correct, but the account is disabled.
-    #[error("the account is disabled")]
-    Disabled,
-    /// The password was correct, but the account has a second factor: mail programs need passwords of their own.
-    #[error("the account needs an app password in mail programs")]
-    AppPasswordNeeded,
-    /// The password could not be verified; try again later (`[UNAVAILABLE]`, `454 4.7.0`).
-    #[error("login could not be checked, try again later")]
-    Unavailable,
-}
-
 /// Why logins cannot be verified with these settings.
 #[derive(Debug, thiserror::Error)]
 pub enum SetUpError {
@@ -120,6 +99,7 @@ struct Shared {
     /// Whether SCRAM works for all accounts.
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
+    recent_logins: RecentLogins,
     /// Successful logins by credential hash. The hash includes the account's stored password hash, so a
     /// changed password invalidates its entries at once.
     recent_successes: Cache<[u8; 32], VerifiedPassword>,
@@ -175,6 +155,7 @@ impl Authenticator {
             stores_scram_keys: config.scram,
             offers_scram: AtomicBool::new(false),
             throttle: Mutex::new(Throttle::new()),
+            recent_logins: RecentLogins::default(),
             recent_successes,
             key: rand::random(),
             shared_sources: config.shared_sources.clone(),
@@ -186,6 +167,24 @@ impl Authenticator {
     /// Returns the pool that hashes passwords, also for new ones.
     pub fn passwords(&self) -> &PasswordPool {
         &self.shared.passwords
+    }
+
+    /// Returns the logins that [`Self::login_ended`] has recorded.
+    pub fn recent_logins(&self) -> &RecentLogins {
+        &self.shared.recent_logins
+    }
+
+    /// Counts a login of a mail program in the metrics, and records a successful one for the account's owner.
+    pub fn login_ended(
+        &self,
+        protocol: &'static str,
+        source: IpAddr,
+        outcome: &Result<Accepted, LoginError>,
+    ) {
+        metrics::login_ended(protocol, outcome);
+        if let Ok(Accepted::Account(account, credential)) = outcome {
+            self.shared.recent_logins.record(account.id, protocol, source, *credential);
+        }
     }
 
     /// Returns the SASL mechanisms to offer on a connection with this value of `tls-exporter`.
@@ -202,7 +201,7 @@ impl Authenticator {
         login: &str,
         password: &Secret<String>,
         source: IpAddr,
-    ) -> Result<Arc<Account>, LoginError> {
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
         if app_password::hash(password).is_some() && login.len() <= limits::LOGIN_OCTETS {
             let directory = &self.shared.directory;
             let account = directory.account_by_login(login).await.map_err(unavailable)?;
@@ -215,7 +214,7 @@ impl Authenticator {
                     None => self.app_password_keys(&account.address, password, found.id).await,
                 };
                 app_password::record_use(directory, account.id, &found, keys);
-                return Ok(account);
+                return Ok((account, Credential::AppPassword(found.id)));
             }
         }
         self.verify_in_time(login, password, source, true).await
@@ -230,7 +229,7 @@ impl Authenticator {
         password: &Secret<String>,
         source: IpAddr,
     ) -> Result<Arc<Account>, LoginError> {
-        self.verify_in_time(login, password, source, false).await
+        Ok(self.verify_in_time(login, password, source, false).await?.0)
     }
 
     async fn verify_in_time(
@@ -239,14 +238,15 @@ impl Authenticator {
         password: &Secret<String>,
         source: IpAddr,
         is_mail_program: bool,
-    ) -> Result<Arc<Account>, LoginError> {
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
         let verify = async {
-            match self.verify_now(login, password, source).await {
-                Ok((account, VerifiedPassword::Own)) if is_mail_program => {
-                    self.without_second_factor(account).await
+            Ok(match self.verify_now(login, password, source).await? {
+                (account, VerifiedPassword::Own) if is_mail_program => {
+                    (self.without_second_factor(account).await?, Credential::Password)
                 }
-                verified => verified.map(|(account, _)| account),
-            }
+                (account, VerifiedPassword::Own) => (account, Credential::Password),
+                (account, VerifiedPassword::Temporary(_)) => (account, Credential::TemporaryPassword),
+            })
         };
         self.in_equal_time(verify).await
     }
@@ -318,13 +318,13 @@ impl Authenticator {
         credentials: &Credentials,
         source: IpAddr,
     ) -> Result<Accepted, LoginError> {
-        let account = match &credentials.proof {
+        let (account, credential) = match &credentials.proof {
             Proof::Scram(request) => return self.scram(request, source).await,
-            Proof::Token(token) => self.verify_token(token).await?,
+            Proof::Token(token) => (self.verify_token(token).await?, Credential::Token),
             Proof::Password(password) => self.verify(&credentials.login, password, source).await?,
         };
         self.check_authorization(&account, credentials.authorization_id.as_deref()).await?;
-        Ok(Accepted::Account(account))
+        Ok(Accepted::Account(account, credential))
     }
 
     async fn check_authorization(&self, account: &Account, wanted: Option<&str>) -> Result<(), LoginError> {
@@ -578,7 +578,7 @@ mod tests {
 
         async fn login(&self, login: &str, password: &str, source: IpAddr) -> Result<(), LoginError> {
             let password = Secret::new(password.to_owned());
-            self.authenticator.verify(login, &password, source).await.map(|account| {
+            self.authenticator.verify(login, &password, source).await.map(|(account, _)| {
                 assert_eq!(account.id, self.ann.id);
             })
         }
@@ -618,7 +618,7 @@ mod tests {
         };
         assert_eq!(hash().await, *foreign.expose());
         let password = Secret::new("correct horse".to_owned());
-        let account = fixture.authenticator.verify("ann", &password, HOME).await.expect("logs in");
+        let (account, _) = fixture.authenticator.verify("ann", &password, HOME).await.expect("logs in");
         assert!(hash().await.starts_with("$argon2id$"));
         let known = account.password_hash.as_ref().expect("has one");
         assert_eq!(*known.expose(), hash().await, "or its session would end");
@@ -815,7 +815,7 @@ mod tests {
                 proof: Proof::Password(Secret::new("right".into())),
             };
             match fixture.authenticator.authenticate(&credentials, HOME).await? {
-                Accepted::Account(account) => Ok(account.id),
+                Accepted::Account(account, _) => Ok(account.id),
                 Accepted::Continue(next) => panic!("PLAIN has no challenge: {next:?}"),
             }
         };

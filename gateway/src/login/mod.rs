@@ -5,22 +5,27 @@
 //! Reading order: [`sasl`] (client lines to credentials), `network` (IP networks), `throttle` (limits on
 //! failed logins), [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords), [`app_password`],
 //! [`totp`] (codes of authenticator apps), `ldap`, `identity_provider` (tokens), [`Authenticator`] (combines them),
-//! [`session_validity`] (checks accounts of open sessions).
+//! [`session_validity`] (checks accounts of open sessions), [`RecentLogins`] (what owners see of their logins).
 
 pub mod app_password;
 mod authenticator;
+mod error;
 mod foreign_hash;
 mod identity_provider;
 mod ldap;
+mod md5_crypt;
 pub mod password;
 pub(crate) mod password_file;
+mod recent_logins;
 pub mod sasl;
 pub mod scram;
 pub mod session_validity;
 mod throttle;
 pub mod totp;
 
-pub use authenticator::{Authenticator, LoginConfig, LoginError};
+pub use authenticator::{Authenticator, LoginConfig};
+pub use error::LoginError;
 pub use identity_provider::IdentityProviderConfig;
 pub use ldap::{LdapConfig, LdapUser};
+pub use recent_logins::RecentLogins;
 pub use scram::StoredPassword;

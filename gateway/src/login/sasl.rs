@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::GeneralPurpose;
 use base64::engine::general_purpose::{GeneralPurposeConfig, STANDARD};
 use sterna_storage::directory::Account;
-use sterna_storage::types::Secret;
+use sterna_storage::types::{Credential, Secret};
 
 use super::scram::{self, ChannelBinding, ClientFirst};
 use crate::limits;
@@ -142,8 +142,8 @@ pub enum SaslError {
 /// What follows after credentials were accepted.
 #[derive(Debug)]
 pub enum Accepted {
-    /// The client is logged in.
-    Account(Arc<Account>),
+    /// The client is logged in, with this credential.
+    Account(Arc<Account>, Credential),
     /// The exchange continues.
     Continue(NextChallenge),
 }
@@ -182,7 +182,7 @@ enum State {
     TokenRefused,
     ScramFirst(ChannelBinding),
     ScramProof(Box<scram::Challenge>),
-    ScramDone(String, Arc<Account>),
+    ScramDone(String, (Arc<Account>, Credential)),
     Over,
 }
 
@@ -211,7 +211,11 @@ impl Exchange {
     }
 
     /// Continues with the server's signature, which the client confirms by an empty response.
-    pub(super) fn scram_signature(login: &str, account: Arc<Account>, signature: String) -> NextChallenge {
+    pub(super) fn scram_signature(
+        login: &str,
+        account: (Arc<Account>, Credential),
+        signature: String,
+    ) -> NextChallenge {
         let exchange = Self(State::ScramDone(login.to_owned(), account));
         NextChallenge { exchange, text: signature.into_bytes() }
     }

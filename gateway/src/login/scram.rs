@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage::directory::{Account, ScramKeys, ScramVerifier};
-use sterna_storage::types::Secret;
+use sterna_storage::types::{Credential, Secret};
 
 /// Iterations of PBKDF2, which each login costs the client. More would not protect the keys better: they are encrypted.
 pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::new(10_000).expect("positive");
@@ -43,7 +43,7 @@ pub enum Request {
     /// The proof that it knows the password.
     Proof(ClientProof),
     /// It has read the server's signature: the account is logged in.
-    Done(Arc<Account>),
+    Done((Arc<Account>, Credential)),
 }
 
 /// The client's first message.

@@ -2,13 +2,15 @@
 //! on no account: known and unknown addresses get the same.
 //!
 //! Reading order: `mail_servers` (what is announced), `autoconfig` (Thunderbird and others), `autodiscover`
-//! (Outlook), `apple_profile`, `xml` (escaping), `routes`.
+//! (Outlook), `apple_profile`, `signature` and `signed_profile`, `xml` (escaping), `routes`.
 
 mod apple_profile;
 mod autoconfig;
 mod autodiscover;
 mod mail_servers;
 mod routes;
+mod signature;
+mod signed_profile;
 #[cfg(test)]
 mod tests;
 mod xml;
@@ -16,3 +18,4 @@ mod xml;
 pub use mail_servers::MailServers;
 pub(crate) use routes::requested_host;
 pub use routes::{redirect_to_https, router};
+pub use signed_profile::{ClientSetup, signed_profile_path};

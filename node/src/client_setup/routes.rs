@@ -12,12 +12,13 @@ use axum::response::{IntoResponse, Response};
 use sterna_storage::types::{Address, DomainName};
 
 use super::mail_servers::MailServers;
+use super::signed_profile::ClientSetup;
 use super::{apple_profile, autoconfig, autodiscover};
 use crate::limits::{PUBLIC_REQUEST_OCTETS, PUBLIC_REQUEST_TIMEOUT};
 
 /// Returns the routes of the HTTPS port.
-pub fn router(servers: MailServers) -> Router {
-    Router::new().fallback(answer).with_state(Arc::new(servers))
+pub fn router(setup: ClientSetup) -> Router {
+    Router::new().fallback(answer).with_state(Arc::new(setup))
 }
 
 /// Returns the routes of the HTTP port, which lead to the same address with HTTPS. Outlook follows only
@@ -31,12 +32,12 @@ pub fn redirect_to_https(servers: MailServers) -> Router {
     Router::new().fallback(redirect).with_state(Arc::new(servers))
 }
 
-async fn answer(State(servers): State<Arc<MailServers>>, request: Request) -> Response {
-    let (parts, body) = request.into_parts();
+async fn answer(State(setup): State<Arc<ClientSetup>>, request: Request) -> Response {
+    let (servers, (parts, body)) = (&setup.servers, request.into_parts());
     let path = parts.uri.path().to_ascii_lowercase();
     let is_read = matches!(parts.method, Method::GET | Method::HEAD);
     match path.as_str() {
-        "/autodiscover/autodiscover.xml" if parts.method == Method::POST => settings(&servers, body).await,
+        "/autodiscover/autodiscover.xml" if parts.method == Method::POST => settings(servers, body).await,
         "/autodiscover/autodiscover.xml" => {
             (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "POST")]).into_response()
         }
@@ -46,7 +47,7 @@ async fn answer(State(servers): State<Arc<MailServers>>, request: Request) -> Re
             if is_read =>
         {
             let domain = mail_domain(&parts.uri, &parts.headers).unwrap_or_else(|| servers.host_name.clone());
-            xml(autoconfig::document(&servers, &domain))
+            xml(autoconfig::document(servers, &domain))
         }
         "/autodiscover/autodiscover.json" if is_read => {
             let host = requested_host(&parts.headers).unwrap_or_else(|| servers.host_name.clone());
@@ -57,7 +58,10 @@ async fn answer(State(servers): State<Arc<MailServers>>, request: Request) -> Re
             }
         }
         "/email.mobileconfig" if is_read => match address(&parts.uri, "email") {
-            Some(address) => profile(&servers, &address),
+            Some(address) if parameter(&parts.uri, "signed").is_some_and(|wanted| wanted == "yes") => {
+                profile(setup.signed_profile(&address).0)
+            }
+            Some(address) => profile(apple_profile::document(servers, &address).into_bytes()),
             None => (StatusCode::BAD_REQUEST, "add ?email= and your address\n").into_response(),
         },
         _ => StatusCode::NOT_FOUND.into_response(),
@@ -78,12 +82,12 @@ async fn settings(servers: &MailServers, body: Body) -> Response {
     }
 }
 
-fn profile(servers: &MailServers, address: &Address) -> Response {
+fn profile(document: Vec<u8>) -> Response {
     let headers = [
         (CONTENT_TYPE, "application/x-apple-aspen-config"),
         (CONTENT_DISPOSITION, "attachment; filename=\"email.mobileconfig\""),
     ];
-    (headers, apple_profile::document(servers, address)).into_response()
+    (headers, document).into_response()
 }
 
 fn xml(document: String) -> Response {

@@ -51,7 +51,9 @@ async fn invalid_setup_requests_are_rejected() {
         ((Method::POST, "/email.mobileconfig?email=ann@example.org"), "", StatusCode::NOT_FOUND),
         ((Method::GET, "/"), "", StatusCode::NOT_FOUND),
     ] {
-        let (status, _, text) = ask(router(servers()), request.clone(), "example.org", body).await;
+        let (status, _, text) =
+            ask(router(ClientSetup { servers: servers(), tls: None }), request.clone(), "example.org", body)
+                .await;
         assert_eq!(status, expected.as_u16(), "{request:?} {body:.200}: {text}");
     }
 }
@@ -65,7 +67,8 @@ async fn domain_of_settings_follows_address_then_host() {
         ("", "<b>", "mx.example"),
     ] {
         let path = format!("/mail/config-v1.1.xml{query}");
-        let (status, _, text) = ask(router(servers()), (Method::GET, &path), host, "").await;
+        let (status, _, text) =
+            ask(router(ClientSetup { servers: servers(), tls: None }), (Method::GET, &path), host, "").await;
         assert!(
             status == 200 && text.contains(&format!("<domain>{expected}</domain>")),
             "{path} {host}: {text}"

@@ -62,6 +62,8 @@ impl Config {
             &mut self.metadata.cluster_file,
             &mut self.metadata.client_library,
             &mut self.cluster.secret_file,
+            &mut self.doctor.authority,
+            &mut self.push.authority,
             &mut self.filters.learning.rspamd_password_file,
         ];
         let paths = paths.into_iter().flatten().chain([&mut self.server.data]);

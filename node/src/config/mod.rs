@@ -2,13 +2,14 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`, `outbound_route`,
-//! `bodies`, `standby`, `backup`, `search`, `reports`, `ldap`, `oidc`, `opentelemetry`, `audit` and `trace` (its sections), `load` (reads a
+//! `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `oidc`, `opentelemetry`, `audit` and `trace` (its sections), `load` (reads a
 //! file), `environment` (variables that replace settings), `validate` (ranges, combinations, warnings), `error`.
 
 mod acme;
 mod audit;
 mod backup;
 mod bodies;
+mod doctor;
 mod environment;
 mod error;
 mod ldap;
@@ -18,6 +19,7 @@ mod opentelemetry;
 mod outbound_route;
 mod proxy_protocol;
 mod public;
+mod push;
 mod reports;
 mod search;
 mod sections;
@@ -33,6 +35,7 @@ pub use acme::{AcmeDnsSection, AcmeDomain, AcmeSection, CertificateName, Challen
 pub use audit::AuditSection;
 pub use backup::{BackupLocation, BackupSection, BackupStore};
 pub use bodies::{BodiesSection, CredentialsSource, StoreKind};
+pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
 pub use ldap::LdapSection;
 pub use oidc::OidcSection;
@@ -40,6 +43,7 @@ pub use opentelemetry::OpenTelemetrySection;
 pub use outbound_route::RouteSection;
 pub use proxy_protocol::ProxyProtocolSection;
 pub use public::PublicSection;
+pub use push::PushSection;
 pub use reports::ReportsSection;
 pub use search::SearchSection;
 #[cfg(not(feature = "foundationdb"))]

@@ -12,9 +12,11 @@ use super::acme::AcmeSection;
 use super::audit::AuditSection;
 use super::backup::BackupSection;
 use super::bodies::BodiesSection;
+use super::doctor::DoctorSection;
 use super::ldap::LdapSection;
 use super::proxy_protocol::ProxyProtocolSection;
 use super::public::PublicSection;
+use super::push::PushSection;
 use super::reports::ReportsSection;
 use super::search::SearchSection;
 use super::sections::{
@@ -50,6 +52,8 @@ pub struct Config {
     pub managesieve: ManageSieveSection,
     /// HTTP and HTTPS for everyone.
     pub public: PublicSection,
+    /// Notifications of JMAP clients.
+    pub push: PushSection,
     /// Load balancers that announce the client's address.
     pub proxy_protocol: ProxyProtocolSection,
     /// Admin API and health checks.
@@ -68,6 +72,8 @@ pub struct Config {
     pub filters: FiltersConfig,
     /// Reports to other domains.
     pub reports: ReportsSection,
+    /// Daily checks.
+    pub doctor: DoctorSection,
     /// Outbound SMTP.
     pub outbound: OutboundSection,
     /// Retry schedule and lifetime.

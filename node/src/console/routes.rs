@@ -11,9 +11,9 @@ use axum::routing::get;
 
 use super::files::{FILES, INDEX};
 
-/// Scripts, styles and requests only from this server; no frames around the console.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-                      form-action 'none'; base-uri 'none'; frame-ancestors 'none'";
+/// Scripts, styles and requests only from this server; no frames around the console. QR codes are `data:` URLs.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
+                      connect-src 'self'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Returns the routes of the console: `/`, and its files below `/console/`.
 pub fn routes<S>() -> Router<S>

@@ -45,10 +45,10 @@ impl Access {
         is_read: bool,
     ) -> ApiResult<()> {
         let Some(signed_in) = caller.signed_in() else { return Ok(()) };
-        if signed_in.proof == (Proof::Token { is_read_only: true }) && !is_read {
+        if matches!(signed_in.proof, Proof::Token { is_read_only: true, .. }) && !is_read {
             return Err(ApiError::forbidden("this token may only read"));
         }
-        let is_person = signed_in.proof == Proof::Password;
+        let is_person = caller.session().is_some();
         let is_allowed = match self {
             Self::Anyone | Self::Everyone => true,
             Self::Server => caller.is_server_admin(),

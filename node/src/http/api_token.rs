@@ -2,12 +2,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use sterna_storage::directory::WebSession;
 use sterna_storage::types::{AccountId, Timestamp};
 
 use super::caller::{Proof, SignedIn};
 use super::error::ApiResult;
-use super::session::{needs_second_factor, short_hash};
+use super::session::{enabled_account, short_hash, sign_in};
 use super::state::ApiState;
 
 /// Lets scanners for leaked secrets recognize a token.
@@ -29,14 +28,8 @@ pub(super) async fn find(admin: &ApiState, text: &str) -> ApiResult<Option<Signe
     let Some((account, id)) = parse(text) else { return Ok(None) };
     let token = admin.directory.api_token(account, id).await?;
     let Some(token) = token.filter(|token| token.expires > Timestamp::now()) else { return Ok(None) };
-    let account = admin.directory.account_of_enabled_domain(account).await?.found;
-    let Some(account) = account.filter(|account| account.may_log_in()) else { return Ok(None) };
-    Ok(Some(SignedIn {
-        role: token.restrict(admin.directory.admin_role(account.id).await?),
-        needs_second_factor: needs_second_factor(admin, &account).await?,
-        account,
-        session: WebSession { id, created: token.created, expires: token.expires, password_mark: [0; 16] },
-        csrf_token: String::new(),
-        proof: Proof::Token { is_read_only: token.is_read_only },
-    }))
+    let Some(account) = enabled_account(admin, account).await? else { return Ok(None) };
+    let proof = Proof::Token { is_read_only: token.is_read_only, expires: token.expires };
+    let signed_in = sign_in(admin, account, proof).await?;
+    Ok(Some(SignedIn { role: token.restrict(signed_in.role), ..signed_in }))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_storage::directory::{Account, AdminRole, WebSession};
-use sterna_storage::types::{Address, DomainId, DomainName};
+use sterna_storage::types::{Address, DomainId, DomainName, Timestamp};
 
 use super::error::{ApiError, ApiResult};
 use super::state::ApiState;
@@ -24,21 +24,22 @@ pub(in crate::http) enum Caller {
 pub(in crate::http) struct SignedIn {
     pub(in crate::http) account: Arc<Account>,
     pub(in crate::http) role: AdminRole,
-    pub(in crate::http) session: WebSession,
-    /// CSRF token, which each request that changes something must carry.
-    pub(in crate::http) csrf_token: String,
     /// Whether it must set up a second factor before anything else.
     pub(in crate::http) needs_second_factor: bool,
     pub(in crate::http) proof: Proof,
 }
 
 /// How an account has identified itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug)]
 pub(in crate::http) enum Proof {
     /// By its password, which has begun a session.
-    Password,
+    Password {
+        session: WebSession,
+        /// Each request that changes something must carry it.
+        csrf_token: String,
+    },
     /// By one of its tokens. That only administers: it has none of the rights of the account's owner.
-    Token { is_read_only: bool },
+    Token { is_read_only: bool, expires: Timestamp },
 }
 
 impl Caller {
@@ -79,6 +80,14 @@ impl Caller {
         match self {
             Self::Token => None,
             Self::Account(signed_in) => Some(signed_in),
+        }
+    }
+
+    /// Returns the session, if the request comes from a browser.
+    pub(in crate::http) fn session(&self) -> Option<&WebSession> {
+        match &self.signed_in()?.proof {
+            Proof::Password { session, .. } => Some(session),
+            Proof::Token { .. } => None,
         }
     }
 

@@ -20,6 +20,7 @@ mod health;
 mod metrics;
 mod openapi;
 mod progress;
+mod qr_code;
 mod recorded_changes;
 mod reply;
 mod router;

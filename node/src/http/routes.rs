@@ -9,10 +9,10 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::access::Access;
 use super::api::{
-    account, account_list, alias, app_password, audit, backups, bodies, checks, cluster, deleted,
-    dns_records, domain, domain_alias, group, hold, import, mail_export, mail_import, mailbox, password,
-    queue, queue_filter, region, region_merge, relay_recipients, report, role, scripts, search,
-    second_factor, session, settings, share, tokens, trace,
+    account, account_list, alias, app_password, audit, backups, bodies, check_results, checks, client_setup,
+    cluster, deleted, devices, dns_records, domain, domain_alias, group, hold, import, mail_export,
+    mail_import, mailbox, password, queue, queue_filter, region, region_merge, relay_recipients, report,
+    role, scripts, search, second_factor, session, settings, share, tokens, trace,
 };
 use super::auth;
 use super::openapi::describe::{Described, Description};
@@ -82,8 +82,10 @@ pub(super) fn table() -> Vec<Route> {
     table.extend(groups());
     table.extend(queue());
     table.extend(server());
+    table.extend(stored_checks());
     table.extend(app_passwords());
     table.extend(api_tokens());
+    table.extend(devices());
     table.extend(second_factors());
     table.extend(mail());
     table.extend(deleted_mail());
@@ -277,6 +279,19 @@ fn server() -> [Route; 12] {
     ]
 }
 
+/// Routes for the result of the daily checks, and for accepted findings.
+fn stored_checks() -> [Route; 6] {
+    use Access::Server;
+    [
+        get("/checks/last", Server, "Shows the last run of all checks", check_results::last),
+        get("/checks/last/findings", Server, "Lists the findings of the last run", check_results::findings),
+        post("/checks/runs", Server, "Runs all checks and stores the result", check_results::run),
+        get("/checks/accepted", Server, "Lists accepted findings", check_results::accepted),
+        post("/checks/accepted", Server, "Accepts a finding", check_results::accept),
+        delete("/checks/accepted/{id}", Server, "Reopens an accepted finding", check_results::reopen),
+    ]
+}
+
 fn app_passwords() -> [Route; 3] {
     use Access::{Account, Own};
     let all = "/accounts/{address}/app-passwords";
@@ -295,6 +310,24 @@ fn api_tokens() -> [Route; 3] {
         get(all, Account, "Lists tokens for this API", tokens::list),
         post(all, Own, "Creates a token for this API", tokens::create),
         delete("/accounts/{address}/tokens/{id}", Account, "Deletes a token for this API", tokens::delete),
+    ]
+}
+
+/// Routes for the browsers and mail programs of an account.
+fn devices() -> [Route; 5] {
+    use Access::Account;
+    let sessions = "/accounts/{address}/sessions";
+    [
+        get(sessions, Account, "Lists sessions in browsers", devices::sessions),
+        delete(sessions, Account, "Ends all other sessions", devices::end_all),
+        delete("/accounts/{address}/sessions/{id}", Account, "Ends a session in a browser", devices::end_one),
+        get("/accounts/{address}/logins", Account, "Lists recent logins of mail programs", devices::logins),
+        get(
+            "/accounts/{address}/client-setup",
+            Account,
+            "Shows the settings for mail programs",
+            client_setup::show,
+        ),
     ]
 }
 

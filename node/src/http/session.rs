@@ -1,5 +1,6 @@
 //! Sessions of accounts: the session cookie and the CSRF token.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -70,6 +71,8 @@ fn cookie(value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
 pub(in crate::http) async fn start(
     admin: &ApiState,
     account: Arc<Account>,
+    source: IpAddr,
+    client: String,
 ) -> ApiResult<(SessionSecret, SignedIn)> {
     let secret = SessionSecret { account: account.id, secret: rand::random() };
     let created = Timestamp::now();
@@ -78,12 +81,12 @@ pub(in crate::http) async fn start(
         created,
         expires: created.plus(limits::WEB_SESSION_LIFETIME),
         password_mark: password_mark(&account),
+        source: Some(source.to_canonical()),
+        client: client.replace(char::is_control, " "),
     };
     admin.directory.put_web_session(account.id, &session).await?;
-    let role = admin.directory.admin_role(account.id).await?;
-    let csrf_token = secret.csrf_token();
-    let needs_second_factor = needs_second_factor(admin, &account).await?;
-    Ok((secret, SignedIn { account, role, session, csrf_token, needs_second_factor, proof: Proof::Password }))
+    let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
+    Ok((secret, sign_in(admin, account, proof).await?))
 }
 
 /// Returns the account that has sent the request; `None` without a valid session. A request that changes something must
@@ -97,11 +100,8 @@ pub(super) async fn find(
     let Some(session) = admin.directory.web_session(secret.account, secret.id()).await? else {
         return Ok(None);
     };
-    let account = admin.directory.account_of_enabled_domain(secret.account).await?.found;
-    let Some(account) = account.filter(|account| account.may_log_in()) else { return Ok(None) };
-    if session.expires <= Timestamp::now() || session.password_mark != password_mark(&account) {
-        return Ok(None);
-    }
+    let account = enabled_account(admin, secret.account).await?;
+    let Some(account) = account.filter(|account| is_valid(&session, account)) else { return Ok(None) };
     let csrf_token = secret.csrf_token();
     let given = headers.get(CSRF_HEADER).map_or(&b""[..], HeaderValue::as_bytes);
     let is_read = matches!(*method, Method::GET | Method::HEAD);
@@ -110,15 +110,26 @@ pub(super) async fn find(
             "the header X-CSRF-Token is missing or wrong: GET /session returns it",
         ));
     }
-    let role = admin.directory.admin_role(account.id).await?;
-    let needs_second_factor = needs_second_factor(admin, &account).await?;
-    Ok(Some(SignedIn { account, role, session, csrf_token, needs_second_factor, proof: Proof::Password }))
+    sign_in(admin, account, Proof::Password { session, csrf_token }).await.map(Some)
 }
 
-/// Returns whether the account lacks a second factor that its domain requires.
-pub(super) async fn needs_second_factor(admin: &ApiState, account: &Account) -> ApiResult<bool> {
+/// Returns whether a stored session has neither expired nor ended with a password.
+pub(in crate::http) fn is_valid(session: &WebSession, account: &Account) -> bool {
+    session.expires > Timestamp::now() && session.password_mark == password_mark(account)
+}
+
+/// Returns the account of a session or token, if it may log in.
+pub(super) async fn enabled_account(admin: &ApiState, id: AccountId) -> ApiResult<Option<Arc<Account>>> {
+    Ok(admin.directory.account_of_enabled_domain(id).await?.found.filter(|account| account.may_log_in()))
+}
+
+/// Looks up the rights of an account that has identified itself.
+pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
+    let role = admin.directory.admin_role(account.id).await?;
     let domain = admin.directory.domain_by_id(account.domain).await?;
-    Ok(!account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor))
+    let needs_second_factor =
+        !account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor);
+    Ok(SignedIn { account, role, needs_second_factor, proof })
 }
 
 /// Returns a hash of the account's password hash: another password ends all sessions.

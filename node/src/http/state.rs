@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::extract::{FromRef, State};
 use sterna_gateway::backup::BackupMx;
-use sterna_gateway::dns::Resolver;
 use sterna_gateway::login::Authenticator;
 use sterna_gateway::net::MemoryBudget;
 use sterna_gateway::net::ip_network::Network;
@@ -19,7 +18,9 @@ use sterna_storage::trace::TraceStore;
 use sterna_storage::types::{DomainName, Secret};
 
 use crate::backups::BackupService;
+use crate::client_setup::ClientSetup;
 use crate::cluster::ClusterNode;
+use crate::doctor::Doctor;
 use crate::jmap::JmapContext;
 use crate::mail_hosts::{MailHostSource, MailHosts};
 use crate::server::readiness::Readiness;
@@ -73,12 +74,12 @@ pub struct ApiState {
     pub mail_services: Vec<(&'static str, u16)>,
     /// Whether mail programs can request their settings from this server (`public.https`).
     pub has_client_setup: bool,
+    /// These settings.
+    pub client_setup: ClientSetup,
     /// Host name of the server for calendars and contacts, for SRV records.
     pub calendar_host: Option<DomainName>,
-    /// Looks up what other servers see of this one.
-    pub resolver: Resolver,
-    /// Port of mail hosts: 25, except in tests.
-    pub mail_port: u16,
+    /// Checks what other servers see of this one.
+    pub doctor: Arc<Doctor>,
     /// Networks from which accounts may log in without TLS, besides this machine.
     pub trusted_networks: Vec<Network>,
     /// Shortest password that may be set, in characters.

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway::smtp::Peer;
 use sterna_storage::directory::Account;
+use sterna_storage::types::Credential;
 
 use super::context::JmapContext;
 use super::error::{MethodError, MethodResult};
@@ -80,7 +81,7 @@ pub(super) fn parse_json(text: &[u8]) -> Result<Value, RequestError> {
 /// Runs the calls one after the other, and returns the response object.
 pub(super) async fn answer(
     context: &JmapContext,
-    (account, peer): (Arc<Account>, &Peer),
+    (account, credential, peer): (Arc<Account>, Credential, &Peer),
     given: RequestObject,
     session_state: &Value,
 ) -> MethodResult {
@@ -88,7 +89,7 @@ pub(super) async fn answer(
     let memory = ResponseMemory::new(context.mail.budget.empty_reservation_for(peer.address.ip()));
     let has_created_ids = given.created_ids.is_some();
     let created = given.created_ids.unwrap_or_default();
-    let mut request = Request { context, account, peer, created, memory };
+    let mut request = Request { context, account, credential, peer, created, memory };
     let mut responses: Vec<Response> = Vec::new();
     for (name, arguments, id) in given.method_calls {
         let called = async {

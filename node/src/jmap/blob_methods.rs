@@ -1,5 +1,6 @@
-//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). All octets that they read or put together count towards the
-//! request's limit for responses, so a short request cannot cause much work.
+//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that they read from stored files count towards the
+//! request's limit for responses, so a short request cannot cause much work. Data in the request does not count: the size
+//! of the request limits it.
 
 use std::collections::{BTreeMap, HashSet};
 

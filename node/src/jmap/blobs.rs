@@ -23,7 +23,7 @@ use sterna_storage::{Error, Result};
 
 use super::emails::EmailFinder;
 use super::error::MethodResult;
-use super::ids::EmailId;
+use super::ids::{self, EmailId};
 use crate::body_stream;
 use crate::imap::ImapContext;
 use crate::imap::cmd::message_loader::{LoadedMessage, MessageLoader};
@@ -124,10 +124,7 @@ pub(super) async fn store_upload(
 impl BlobReader<'_> {
     /// Parses an identifier, or `#` and a creation id (RFC 9404 §4.1).
     pub(super) fn id(&self, text: &str) -> Option<BlobId> {
-        match text.strip_prefix('#') {
-            Some(created) => self.created.get(created)?.parse().ok(),
-            None => text.parse().ok(),
-        }
+        ids::resolve(self.created, text)?.parse().ok()
     }
 
     /// Opens a file; `None` if it does not exist.

@@ -12,6 +12,7 @@ use super::error::{MethodError, MethodResult};
 use super::message_list::MessageLists;
 use crate::imap::ImapContext;
 use crate::limits;
+use crate::web_push::PushClient;
 
 /// State shared by all requests.
 pub struct JmapContext {
@@ -25,6 +26,8 @@ pub struct JmapContext {
     pub(super) recipients: usize,
     /// Lists of the messages of mailboxes.
     pub(super) lists: MessageLists,
+    /// Verifies push subscriptions; `None` if they are off.
+    pub(super) push: Option<PushClient>,
     requests: AccountPermits,
     uploads: AccountPermits,
     sockets: AccountPermits,
@@ -36,6 +39,7 @@ impl JmapContext {
         mail: Arc<ImapContext>,
         submission: Arc<Submission>,
         (host_name, recipients): (String, usize),
+        push: Option<PushClient>,
     ) -> Self {
         Self {
             mail,
@@ -43,6 +47,7 @@ impl JmapContext {
             host_name,
             recipients,
             lists: MessageLists::default(),
+            push,
             requests: AccountPermits::new(limits::JMAP_CONCURRENT_REQUESTS),
             uploads: AccountPermits::new(limits::JMAP_CONCURRENT_UPLOADS),
             sockets: AccountPermits::new(limits::JMAP_SOCKETS),

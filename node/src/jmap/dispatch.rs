@@ -1,12 +1,12 @@
 //! Calls the methods by their names.
 
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use super::error::{MethodError, MethodResult};
 use super::request::Request;
 use super::{
     blob_methods, email_changes, email_get, email_import, email_query, email_set, identity, ids, mailbox_get,
-    mailbox_set, quota, snippet, submission, vacation,
+    mailbox_set, push_subscription, quota, snippet, submission, vacation,
 };
 
 /// Runs a method. Returns its responses with their names: one, or two if it has called another one.
@@ -57,17 +57,8 @@ pub(super) async fn call(
         "Quota/get" => quota::get(request, arguments).await?,
         "Quota/changes" => quota::changes(request, arguments).await?,
         "Quota/query" => quota::query(request, arguments).await?,
-        "PushSubscription/get" => {
-            let ids = arguments.get("ids").filter(|ids| ids.is_array());
-            json!({"list": [], "notFound": ids.cloned().unwrap_or_else(|| json!([]))})
-        }
-        // Not announced. Some clients send it together with other calls.
-        "PushSubscription/set" => {
-            let error = json!({"type": "forbidden", "description": "use the event source"});
-            let create = arguments.get("create").and_then(Value::as_object).into_iter().flatten();
-            let refused: Map<String, Value> = create.map(|(key, _)| (key.clone(), error.clone())).collect();
-            json!({"created": null, "notCreated": refused})
-        }
+        "PushSubscription/get" => push_subscription::get(request, arguments).await?,
+        "PushSubscription/set" => Box::pin(push_subscription::set(request, arguments)).await?,
         _ => return Err(MethodError::new("unknownMethod")),
     };
     Ok(vec![(name.to_owned(), response)])

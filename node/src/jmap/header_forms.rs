@@ -101,7 +101,7 @@ pub(super) fn raw(value: &[u8]) -> String {
 }
 
 /// Returns an unfolded text with its encoded words decoded.
-pub(super) fn text(unfolded: &[u8]) -> String {
+pub(crate) fn text(unfolded: &[u8]) -> String {
     encoded_word::decode(unfolded).chars().filter(|character| !character.is_control()).collect()
 }
 
@@ -116,7 +116,7 @@ fn email_address(entry: &HeaderAddress<'_>) -> Value {
 }
 
 /// Returns an address as text. One without a domain is what the field has in its place.
-pub(super) fn email(entry: &HeaderAddress<'_>) -> String {
+pub(crate) fn email(entry: &HeaderAddress<'_>) -> String {
     let octets = |part: &Option<std::borrow::Cow<'_, [u8]>>| {
         String::from_utf8_lossy(part.as_deref().unwrap_or_default()).into_owned()
     };

@@ -7,6 +7,7 @@
 //! | Email | `M` and 48 digits | EMAILID of IMAP |
 //! | Thread | `T` and 16 digits | |
 
+use std::collections::HashMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -19,6 +20,14 @@ use crate::imap::cmd::object_id;
 /// Returns the identifier of an account.
 pub(super) fn account(id: AccountId) -> String {
     format!("A{}", id.0)
+}
+
+/// Returns an id as given, or that of the object with this creation id: `#` and what the client has named it.
+pub(super) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> Option<&'i str> {
+    match id.strip_prefix('#') {
+        Some(name) => created.get(name).map(String::as_str),
+        None => Some(id),
+    }
 }
 
 /// Identifier of an Email: all copies of a message have the same one.

@@ -14,7 +14,8 @@
 //! Reading order: `context`, `ids`, `state`, `error`; `routes` (HTTP), `session` and `capabilities`, `api` (a request with
 //! its calls), `references`, `request`, `dispatch`; `objects` (what all types have in common); `folders` and `mailbox_*`;
 //! `emails`, `message_list`, `email_rows`, `email_*`, `new_email`, `header_forms`, `body_parts`, `keywords`, `dates`;
-//! `blobs`, `blob_methods`, `snippet`, `identity`, `submission`, `vacation`, `quota`, `push`, `websocket`.
+//! `blobs`, `blob_methods`, `snippet`, `identity`, `submission`, `vacation`, `quota`; `push_states`, `push` (event
+//! streams), `websocket`; `push_subscription`, `push_notifier`, `push_worker`.
 
 mod api;
 mod blob_methods;
@@ -37,7 +38,7 @@ mod email_sort;
 mod emails;
 mod error;
 mod folders;
-mod header_forms;
+pub(crate) mod header_forms;
 mod identity;
 mod ids;
 mod keywords;
@@ -47,6 +48,10 @@ mod message_list;
 mod new_email;
 mod objects;
 mod push;
+mod push_notifier;
+mod push_states;
+mod push_subscription;
+mod push_worker;
 mod quota;
 mod references;
 mod request;
@@ -59,4 +64,5 @@ mod vacation;
 mod websocket;
 
 pub use context::JmapContext;
+pub use push_worker::PushWorker;
 pub(crate) use routes::routes;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::select_all;
 use futures::stream::{self, Stream, StreamExt as _};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use sterna_gateway::login::session_validity::{self, SessionValidity};
 use sterna_storage::directory::Account;
 use sterna_storage::mailstore::View;
@@ -14,9 +14,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::context::JmapContext;
-use super::folders::Folders;
-use super::ids;
-use super::state::{EmailState, MailboxState};
+use super::push_states::States;
 use crate::limits;
 
 /// What a client wants to hear.
@@ -30,50 +28,6 @@ pub(super) struct PushOptions {
     pub(super) ping: Option<Duration>,
     /// State that the client has seen, if it was connected before.
     pub(super) last_id: Option<String>,
-}
-
-/// States of all types that change with the mail.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct States {
-    email: String,
-    mailbox: String,
-}
-
-impl States {
-    async fn read(context: &JmapContext, account: &Account) -> Result<Self> {
-        let folders = Folders::read(&context.mail.store, account.id).await?;
-        Ok(Self { email: EmailState::of(&folders).encode(), mailbox: MailboxState::of(&folders).encode() })
-    }
-
-    /// Returns the `StateChange` for what differs; `None` if nothing does that the client wants.
-    fn since(&self, old: Option<&Self>, account: &Account, options: &PushOptions) -> Option<Value> {
-        let email_changed = old.is_none_or(|old| old.email != self.email);
-        let mailbox_changed = old.is_none_or(|old| old.mailbox != self.mailbox);
-        let all = [
-            ("Email", email_changed, &self.email),
-            ("Thread", email_changed, &self.email),
-            ("Mailbox", mailbox_changed, &self.mailbox),
-        ];
-        let is_wanted =
-            |name: &str| options.types.as_ref().is_none_or(|types| types.iter().any(|one| one == name));
-        let changed: Map<String, Value> = all
-            .into_iter()
-            .filter(|(name, is_changed, _)| *is_changed && is_wanted(name))
-            .map(|(name, _, state)| (name.to_owned(), state.clone().into()))
-            .collect();
-        (!changed.is_empty())
-            .then(|| json!({"@type": "StateChange", "changed": {ids::account(account.id): changed}}))
-    }
-
-    /// Returns an id for `Last-Event-ID`.
-    fn id(&self) -> String {
-        format!("{}.{}", self.email, self.mailbox)
-    }
-
-    fn from_id(id: &str) -> Option<Self> {
-        let (email, mailbox) = id.split_once('.')?;
-        Some(Self { email: email.to_owned(), mailbox: mailbox.to_owned() })
-    }
 }
 
 /// Something to send.
@@ -158,11 +112,11 @@ impl Watcher {
     async fn changed(&mut self) -> Result<Option<PushEvent>> {
         // First, so that no change is missed after the states were read.
         self.watch().await?;
-        let new = States::read(&self.context, &self.account).await?;
+        let new = States::read(&self.context.mail.store, self.account.id).await?;
         // A new client reads the states itself.
         let old = self.known.replace(new.clone());
         let Some(old) = old.filter(|old| *old != new) else { return Ok(None) };
-        let change = new.since(Some(&old), &self.account, &self.options);
+        let change = new.since(&old.hashes(), self.account.id, self.options.types.as_deref());
         Ok(change.map(|change| {
             self.last_event = Instant::now();
             self.is_over = self.options.ends_after_change;

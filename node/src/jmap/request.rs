@@ -11,19 +11,22 @@ use sterna_gateway::net::Reservation;
 use sterna_gateway::smtp::Peer;
 use sterna_storage::directory::Account;
 use sterna_storage::mailstore::{MailStore, Quota};
-use sterna_storage::types::AccountId;
+use sterna_storage::types::{AccountId, Credential};
 
 use super::blobs::BlobReader;
 use super::context::JmapContext;
 use super::emails::EmailFinder;
 use super::error::{MethodError, MethodResult};
 use super::folders::Folders;
+use super::ids;
 use crate::limits;
 
 /// A request whose calls are being processed.
 pub(super) struct Request<'c> {
     pub(super) context: &'c JmapContext,
     pub(super) account: Arc<Account>,
+    /// What the client has logged in with.
+    pub(super) credential: Credential,
     pub(super) peer: &'c Peer,
     /// Ids of the created objects, by creation id (RFC 8620 §5.3).
     pub(super) created: HashMap<String, String>,
@@ -51,12 +54,9 @@ impl<'c> Request<'c> {
         Ok(Folders::read(self.store(), self.id()).await?)
     }
 
-    /// Returns an id as given, or that of the object with this creation id: `#` and what the client has named it.
+    /// Like [`ids::resolve`], for the objects that this request has created.
     pub(super) fn resolve<'i>(&'i self, id: &'i str) -> Option<&'i str> {
-        match id.strip_prefix('#') {
-            Some(created) => self.created.get(created).map(String::as_str),
-            None => Some(id),
-        }
+        ids::resolve(&self.created, id)
     }
 
     /// Returns the quotas of the account and its domain.

@@ -23,12 +23,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sterna_gateway::login::LoginError;
 use sterna_gateway::login::sasl::{Accepted, Credentials, Mechanism, Proof};
-use sterna_gateway::metrics;
 use sterna_gateway::net::Reservation;
 use sterna_gateway::smtp::Peer;
 use sterna_storage::Error;
 use sterna_storage::directory::Account;
-use sterna_storage::types::Secret;
+use sterna_storage::types::{Credential, Secret};
 
 use super::api::{self, RequestError, RequestObject};
 use super::blobs::{BlobId, BlobReader, store_upload};
@@ -44,6 +43,9 @@ use crate::limits;
 /// Whether requests come through the public HTTPS port.
 #[derive(Clone, Copy)]
 struct IsPublic(bool);
+
+/// The account of a request, and what the client has logged in with.
+type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>);
 
 /// Returns the routes. On a port without TLS, passwords are accepted from this machine and from trusted networks.
 pub(crate) fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
@@ -108,12 +110,13 @@ async fn authenticate(
         return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
     }
     let verified = context.mail.authenticator.authenticate(&credentials, peer).await;
-    metrics::login_ended("jmap", &verified);
+    context.mail.authenticator.login_ended("jmap", peer, &verified);
     match verified {
         Ok(Accepted::Continue(_)) => unauthorized(&context, "log in with a password or a token"),
-        Ok(Accepted::Account(account)) => {
+        Ok(Accepted::Account(account, credential)) => {
             client.eviction.set_protected(true);
             request.extensions_mut().insert(account);
+            request.extensions_mut().insert(credential);
             next.run(request).await
         }
         Err(error) => {
@@ -199,7 +202,7 @@ async fn call(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
     Extension(client): Extension<Client>,
-    Extension(account): Extension<Arc<Account>>,
+    (Extension(account), Extension(credential)): LoggedIn,
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
@@ -214,7 +217,7 @@ async fn call(
     drop(body);
     let session = session(&account, &base(&context, is_public, &parts.headers), context.message_octets());
     let peer = Peer { address: client.peer, tls: None };
-    let answer = Box::pin(api::answer(&context, (account, &peer), request, &session["state"]));
+    let answer = Box::pin(api::answer(&context, (account, credential, &peer), request, &session["state"]));
     match tokio::time::timeout(limits::JMAP_REQUEST_TIMEOUT, answer).await {
         Ok(Ok(response)) => Json(response).into_response(),
         Ok(Err(error)) => unavailable(&error),
@@ -400,7 +403,7 @@ async fn open_socket(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
     Extension(client): Extension<Client>,
-    Extension(account): Extension<Arc<Account>>,
+    (Extension(account), Extension(credential)): LoggedIn,
     request: Request,
 ) -> Response {
     let headers = request.headers();
@@ -421,8 +424,13 @@ async fn open_socket(
         return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many WebSockets");
     };
     let state = session(&account, &base, context.message_octets())["state"].take();
-    let session =
-        websocket::Session { context, account, peer: Peer { address: client.peer, tls: None }, state };
+    let session = websocket::Session {
+        context,
+        account,
+        credential,
+        peer: Peer { address: client.peer, tls: None },
+        state,
+    };
     upgrade.serve_with(request, move |stream| async move {
         session.run(stream).await;
         drop(permit);

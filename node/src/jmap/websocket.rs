@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use sterna_gateway::login::session_validity::{self, SessionValidity};
 use sterna_gateway::smtp::Peer;
 use sterna_storage::directory::Account;
+use sterna_storage::types::Credential;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 use tokio_tungstenite::WebSocketStream;
@@ -46,6 +47,7 @@ pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
 pub(super) struct Session {
     pub(super) context: Arc<JmapContext>,
     pub(super) account: Arc<Account>,
+    pub(super) credential: Credential,
     pub(super) peer: Peer,
     /// State of its session object.
     pub(super) state: Value,
@@ -168,8 +170,12 @@ impl Session {
         match message["@type"].as_str() {
             Some("Request") => {
                 let request = RequestObject::from_value(message).map_err(RequestError::into_value)?;
-                let answer =
-                    api::answer(&self.context, (self.account.clone(), &self.peer), request, &self.state);
+                let answer = api::answer(
+                    &self.context,
+                    (self.account.clone(), self.credential, &self.peer),
+                    request,
+                    &self.state,
+                );
                 let answer = timeout(limits::JMAP_REQUEST_TIMEOUT, Box::pin(answer)).await;
                 return answer.ok().and_then(Result::ok).map(Some).ok_or_else(unavailable);
             }

@@ -8,7 +8,6 @@ use bytes::BytesMut;
 use sterna_gateway::login::sasl::{Accepted, Credentials, NextChallenge};
 use sterna_gateway::login::session_validity::{self, SessionValidity};
 use sterna_gateway::login::{Authenticator, LoginError};
-use sterna_gateway::metrics;
 use sterna_gateway::net::ip_network::Network;
 use sterna_gateway::net::{Connection, Drain, ServerTls};
 use sterna_storage::directory::{Account, Directory};
@@ -153,7 +152,7 @@ impl Driver {
     async fn log_in(&mut self, credentials: &Credentials) -> Result<Option<NextChallenge>, LoginRefusal> {
         let peer = self.connection.peer;
         let verified = self.context.authenticator.authenticate(credentials, peer.ip()).await;
-        metrics::login_ended("managesieve", &verified);
+        self.context.authenticator.login_ended("managesieve", peer.ip(), &verified);
         let accepted = verified.map_err(|error| {
             tracing::info!(%peer, login = credentials.logged_login(), %error, "managesieve login refused");
             match error {
@@ -165,7 +164,7 @@ impl Driver {
         })?;
         let account = match accepted {
             Accepted::Continue(next) => return Ok(Some(next)),
-            Accepted::Account(account) => account,
+            Accepted::Account(account, _) => account,
         };
         tracing::info!(%peer, account = %account.address, "managesieve login");
         self.account = Some(account);

@@ -243,13 +243,13 @@ impl Driver {
         let peer = self.connection.peer;
         let directory_version = self.runtime.directory.version();
         let verified = self.runtime.authenticator.authenticate(credentials, peer.ip()).await;
-        metrics::login_ended("pop3", &verified);
+        self.runtime.authenticator.login_ended("pop3", peer.ip(), &verified);
         let opened = match verified {
             Ok(Accepted::Continue(next)) => {
                 self.session.login_continues(next, &mut self.output);
                 return Flow::Continue;
             }
-            Ok(Accepted::Account(account)) => self.open(account, directory_version).await,
+            Ok(Accepted::Account(account, _)) => self.open(account, directory_version).await,
             Err(error) => {
                 tracing::info!(%peer, login = credentials.logged_login(), %error, "pop3 login refused");
                 Err(match error {

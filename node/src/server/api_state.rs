@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use sterna_gateway::backup::BackupMx;
-use sterna_gateway::dns::Resolver;
+use sterna_storage::doctor::DoctorStore;
 use sterna_storage::reports::ReportStore;
 use sterna_storage::trace::TraceStore;
 use sterna_storage::types::Secret;
 
 use super::context::NodeContext;
 use super::region_merge::RegionMerge;
-use crate::config::Config;
+use crate::client_setup::ClientSetup;
+use crate::config::{Config, MetadataEngine};
+use crate::doctor::{CheckSettings, Doctor, run_daily};
 use crate::http::{ApiState, RegionState, auth};
 use crate::jmap::JmapContext;
 
@@ -55,13 +57,40 @@ pub(super) fn api_state(
         mx_ports: config.smtp.mx.iter().map(SocketAddr::port).chain([25]).collect(),
         mail_services: config.mail_services(),
         has_client_setup: !config.public.https.is_empty(),
+        client_setup: ClientSetup {
+            servers: config.public.mail_servers(&config.public_names()),
+            tls: Some(runtime.tls.clone()),
+        },
         calendar_host: config.public.calendar_host.clone(),
-        resolver: Resolver::new(&config.dns.dns_config(&config.outbound))?,
-        mail_port: config.outbound.port,
+        doctor: doctor(config, runtime),
         trusted_networks: config.login.trusted_networks.clone(),
         password_characters: config.login.password_characters,
         token: admin_token(config)?,
     }))
+}
+
+fn doctor(config: &Config, runtime: &NodeContext) -> Arc<Doctor> {
+    let mut settings = CheckSettings::of(config);
+    settings.tls = Some(runtime.tls.clone());
+    let node = runtime.cluster.as_ref().map(|cluster| cluster.identity().node.0);
+    let is_alone = config.metadata.engine == MetadataEngine::Local;
+    Doctor::new(DoctorStore::new(runtime.stores.mail_db.clone()), settings, node, is_alone)
+}
+
+/// Starts the daily checks, which look at what the API shows. A backup region leaves them to the primary one.
+pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<ApiState>) {
+    if admin.region.backup.is_some() {
+        return;
+    }
+    let hour = config.doctor.daily.then_some(config.doctor.hour);
+    let (daily, drain) =
+        (Box::pin(run_daily(admin.doctor.clone(), admin.clone(), hour)), runtime.drain.clone());
+    runtime.drain.spawn(async move {
+        tokio::select! {
+            () = daily => {}
+            () = drain.started() => {}
+        }
+    });
 }
 
 /// Reads the admin token, or creates one.

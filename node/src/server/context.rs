@@ -13,6 +13,7 @@ use super::stores::Stores;
 use crate::acme::Acme;
 use crate::backups::BackupService;
 use crate::cluster::ClusterNode;
+use crate::web_push::PushClient;
 
 /// What sessions need that use no stores of this node.
 #[derive(Clone)]
@@ -54,6 +55,8 @@ pub struct NodeContext {
     pub probing: ProbingLimit,
     /// Counts what is reported to other domains.
     pub observer: Observer,
+    /// Posts to push services; `None` if that is off.
+    pub push: Option<PushClient>,
 }
 
 impl NodeContext {

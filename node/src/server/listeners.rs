@@ -26,7 +26,7 @@ use sterna_gateway::smtp::session::{self, Role};
 use sterna_storage::directory::Directory;
 use tokio::sync::watch;
 
-use super::api_state::{admin_token, api_state};
+use super::api_state::{admin_token, api_state, spawn_doctor};
 use super::client_admission::ClientAdmission;
 use super::closable_port;
 use super::context::{NodeContext, SessionResources};
@@ -94,8 +94,9 @@ pub(super) fn bind(
     bind_managesieve(config, runtime, &mut ports)?;
     let (backup, early_api) = early.map_or((None, None), |early| (Some(early.mx), early.api));
     let sending = (config.host_name().to_string(), config.smtp.recipients);
-    let jmap = Arc::new(JmapContext::new(imap, submission, sending));
+    let jmap = Arc::new(JmapContext::new(imap, submission, sending, runtime.push.clone()));
     let admin = api_state(config, runtime, (backup, jmap))?;
+    spawn_doctor(config, runtime, &admin);
     bind_public(config, runtime, &admin, &mut ports)?;
     bind_admin(config, admin, early_api, &mut ports)?;
     Ok(ports.bound)
@@ -462,15 +463,14 @@ fn bind_public(
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
     let public = &config.public;
-    let servers = public.mail_servers(&config.public_names());
     let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(&["http/1.1"]));
-    let mut plain_routes = client_setup::redirect_to_https(servers.clone());
+    let mut plain_routes = client_setup::redirect_to_https(admin.client_setup.servers.clone());
     if config.acme.enabled {
         plain_routes = plain_routes.merge(acme::routes(runtime.stores.certificates.clone()));
     }
     let hosts = MailHostSource { public_names: config.public_names(), cluster: runtime.cluster.clone() };
     let policies = PolicySource { directory: runtime.stores.directory.clone(), hosts };
-    let mut secure_routes = client_setup::router(servers)
+    let mut secure_routes = client_setup::router(admin.client_setup.clone())
         .merge(tls_policy::routes(policies))
         .merge(list_pages::routes(runtime.stores.directory.clone()));
     if public.console {

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use sterna_gateway::dns::Resolver;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
 use sterna_gateway::login::Authenticator;
 use sterna_gateway::net::{Drain, MemoryBudget};
+use sterna_gateway::outbound::verified_tls;
 use sterna_gateway::reports::Observer;
 use sterna_gateway::search::Indexer;
 use sterna_storage::counters::SharedCounters;
@@ -29,6 +31,8 @@ use crate::acme::Acme;
 use crate::backups::{self, BackupService};
 use crate::cluster::{ClusterNode, formation};
 use crate::config::{Config, MetadataEngine};
+use crate::jmap::PushWorker;
+use crate::web_push::PushClient;
 use crate::{cluster_key, data_folder, metrics};
 
 /// A running node.
@@ -252,6 +256,7 @@ impl NodeStart<'_> {
             trace,
             backups,
             probing,
+            push: config.push.enabled.then(|| push_client(config)).transpose()?,
             observer: if config.reports.send && !is_backup { Observer::new() } else { Observer::default() },
         })
     }
@@ -287,6 +292,13 @@ impl NodeStart<'_> {
             cluster.shutdown().await;
         }
     }
+}
+
+/// Returns the client for push services.
+fn push_client(config: &Config) -> anyhow::Result<PushClient> {
+    let tls = verified_tls(config.push.authority.as_deref()).context("reading push.authority")?;
+    let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+    Ok(PushClient::new(dns, &tls, config.push.private_networks.clone())?)
 }
 
 /// Returns the service that makes backups of these stores.
@@ -359,6 +371,11 @@ impl Workers {
         let counters = SharedCounters::new(stores.mail_db.clone());
         tasks.spawn(runtime.probing.clone().share(counters, stop.clone()));
         tasks.spawn(runtime.trace.clone().run(stop.clone()));
+        tasks.spawn(runtime.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
+        if let Some(client) = runtime.push.clone().filter(|_| !is_backup) {
+            let worker = PushWorker::new(stores.mail.clone(), stores.directory.clone(), client);
+            tasks.spawn(worker.run(runtime.drain.clone()));
+        }
         let (watching, stopped) = (tls_files::watch(runtime.tls.clone()), stop.clone());
         tasks.spawn(async move { stopped.run_until_cancelled(watching).await });
         if let Some(acme) = &runtime.acme {

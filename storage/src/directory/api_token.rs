@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::account::check_exists;
 use super::admin_role::AdminRole;
+use super::app_password::check_name;
 use super::keys;
 use super::store::{Directory, encode_bounded};
 use crate::kv::RangeOptions;
@@ -46,10 +47,7 @@ impl ApiToken {
 impl Directory {
     /// Stores a token, and removes those of the account that have expired. `Invalid` (name), `TooLarge` (too many).
     pub async fn put_api_token(&self, account: AccountId, token: &ApiToken) -> Result<()> {
-        let name = &token.name;
-        if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
-            return Err(Error::Invalid("a token needs a name without control characters".into()));
-        }
+        check_name(&token.name, "a token")?;
         let value = encode_bounded(token)?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;

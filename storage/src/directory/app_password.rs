@@ -56,13 +56,18 @@ impl From<AppPasswordRecord> for AppPassword {
     }
 }
 
+/// Fails unless the name of an app password or token can be shown.
+pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
+    if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
+        return Err(Error::Invalid(format!("{owner} needs a name without control characters").into()));
+    }
+    Ok(())
+}
+
 impl Directory {
     /// Stores a new password. `Invalid` (name), `TooLarge` if there are too many.
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
-        let name = &password.name;
-        if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
-            return Err(Error::Invalid("an app password needs a name without control characters".into()));
-        }
+        check_name(&password.name, "an app password")?;
         let value = encode_bounded(&AppPasswordRecord::from(password))?;
         let key = keys::app_password(account, password.id);
         let write = self.shared.database.run_idempotent(async |tx| {

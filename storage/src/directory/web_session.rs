@@ -1,14 +1,19 @@
 //! Logins in browsers. All nodes accept them, since a load balancer may send each request to another one.
 
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
 use serde::{Deserialize, Serialize};
 
 use super::account::check_exists;
+use super::change_log::{self, CacheKey};
 use super::keys;
+use super::records::AccountRecord;
 use super::store::{Directory, encode_bounded};
 use crate::kv::RangeOptions;
 use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
-use crate::{Result, limits};
+use crate::{Error, Result, limits};
 
 /// A login in a browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +26,10 @@ pub struct WebSession {
     pub expires: Timestamp,
     /// Hash of the password hash at the login: a changed password ends the session.
     pub password_mark: [u8; 16],
+    /// IP address of the login; `None` if an earlier release has stored it.
+    pub source: Option<IpAddr>,
+    /// What the browser calls itself.
+    pub client: String,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -29,6 +38,10 @@ pub(super) struct WebSessionRecord {
     created: Timestamp,
     expires: Timestamp,
     password_mark: [u8; 16],
+    #[serde(default)]
+    source: Option<IpAddr>,
+    #[serde(default)]
+    client: String,
 }
 
 impl Record for WebSessionRecord {
@@ -37,16 +50,17 @@ impl Record for WebSessionRecord {
 
 impl From<WebSessionRecord> for WebSession {
     fn from(record: WebSessionRecord) -> Self {
-        let WebSessionRecord { id, created, expires, password_mark } = record;
-        Self { id, created, expires, password_mark }
+        let WebSessionRecord { id, created, expires, password_mark, source, client } = record;
+        Self { id, created, expires, password_mark, source, client }
     }
 }
 
 impl Directory {
     /// Stores a login. Removes those of the account that have expired, and the oldest if there are too many.
     pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
-        let WebSession { id, created, expires, password_mark } = *session;
-        let value = encode_bounded(&WebSessionRecord { id, created, expires, password_mark })?;
+        let WebSession { id, created, expires, password_mark, source, client } = session.clone();
+        let value =
+            encode_bounded(&WebSessionRecord { id, created, expires, password_mark, source, client })?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
             let stored = tx.range(keys::web_sessions(account), RangeOptions::default()).collect().await?;
@@ -72,6 +86,36 @@ impl Directory {
         value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
     }
 
+    /// Lists the logins of an account, newest first. Some may have expired.
+    pub async fn web_sessions(&self, account: AccountId) -> Result<Vec<WebSession>> {
+        let stored = self.uncached_source().values(keys::web_sessions(account), limits::WEB_SESSIONS).await?;
+        let mut sessions = Vec::with_capacity(stored.len());
+        for value in &stored {
+            sessions.push(WebSession::from(WebSessionRecord::decode(value)?));
+        }
+        sessions.sort_by_key(|session| Reverse(session.created));
+        Ok(sessions)
+    }
+
+    /// Ends the open sessions of all mail programs, and all logins in browsers except `kept`. `NotFound`.
+    pub async fn end_sessions(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
+        let kept = kept.map(|id| keys::web_session(account, id));
+        self.change(async |tx| {
+            let missing = || Error::NotFound(format!("account {account}").into());
+            let mut record =
+                AccountRecord::decode(&tx.get(&keys::account(account)).await?.ok_or_else(missing)?)?;
+            record.end_sessions();
+            tx.set(keys::account(account), record.encode());
+            for (key, _) in tx.range(keys::web_sessions(account), RangeOptions::default()).collect().await? {
+                if Some(&key) != kept.as_ref() {
+                    tx.clear(key);
+                }
+            }
+            change_log::append(tx, vec![CacheKey::Account(account)]).await
+        })
+        .await
+    }
+
     /// Ends a login.
     pub async fn delete_web_session(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         let delete = self.shared.database.run_idempotent(async |tx| {
@@ -79,5 +123,17 @@ impl Directory {
             Ok(())
         });
         delete.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn session_of_earlier_release_has_no_source() {
+        let stored = [&[1][..], &[7; 16], &[2, 4], &[9; 16]].concat();
+        let session = WebSession::from(WebSessionRecord::decode(&stored).expect("valid"));
+        assert_eq!((session.password_mark, session.source, session.client), ([9; 16], None, String::new()));
     }
 }

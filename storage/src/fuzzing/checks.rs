@@ -21,6 +21,8 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::INDEX_CHECKS,
         mailstore::fuzzing::HOLD_CHECKS,
         directory::fuzzing::TOKEN_CHECKS,
+        mailstore::fuzzing::DEVICE_CHECKS,
+        crate::doctor::CHECKS,
     ]
     .concat()
 }

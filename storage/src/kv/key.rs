@@ -87,6 +87,10 @@ pub mod subspace {
     pub const REPORT: u8 = b'e';
     /// Audit log: what administrators and users have changed.
     pub const AUDIT: u8 = b'H';
+    /// Index of the accounts with push subscriptions, and the lease of the node that notifies them.
+    pub const PUSH: u8 = b'P';
+    /// Results of the daily checks, and accepted findings.
+    pub const DOCTOR: u8 = b'u';
     /// First octet of the keys reserved for an engine.
     pub const ENGINE: u8 = 0xff;
 }

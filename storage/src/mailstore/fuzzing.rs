@@ -5,6 +5,8 @@ use bytes::Bytes;
 
 use super::Counters;
 use super::checkpoints::codec::{self, CheckpointHeader};
+use super::commands::logins::LoginsRecord;
+use super::commands::push::PushSubscriptions;
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::hold::LegalHold;
@@ -51,6 +53,9 @@ pub(crate) const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<Sched
 
 /// Check of the legal hold.
 pub(crate) const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
+
+/// Checks of recent logins and push subscriptions.
+pub(crate) const DEVICE_CHECKS: &[Check] = &[record::<LoginsRecord>, record::<PushSubscriptions>];
 
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;

@@ -9,7 +9,8 @@
 //! - `MailboxEdit`, which every commit uses; mailbox locks; bulk inserts; reading of UID sets
 //! - views: current snapshots of the open mailboxes
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND,
-//!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal hold
+//!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal hold,
+//!   recent logins, push subscriptions
 //! - the search index
 //! - deferred tasks, and recovery after data loss
 
@@ -39,8 +40,10 @@ pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
 pub use commands::copy_move::{CopyTarget, CopyUid};
 pub use commands::deleted::{DeletedMail, DeletedMessage};
+pub use commands::logins::RecentLogin;
 pub use commands::mailboxes::Mailbox;
 pub use commands::metadata::{MetadataChange, MetadataEntry};
+pub use commands::push::{PushSubscription, PushSubscriptions};
 pub use commands::read_message::MessageReader;
 pub use commands::shared_mailboxes::SharedMailbox;
 pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};

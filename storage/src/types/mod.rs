@@ -2,6 +2,7 @@
 
 mod address;
 mod backoff;
+mod credential;
 mod flags;
 mod ids;
 pub(crate) mod sealed;
@@ -11,6 +12,7 @@ mod uid_set;
 
 pub use address::{Address, AddressError, DomainName};
 pub use backoff::Backoff;
+pub use credential::Credential;
 pub use flags::{FlagMask, Flags, Keyword, KeywordError, SystemFlag, SystemFlags};
 pub use ids::{
     AccountId, BodyId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, OperationId, QueueId, Uid,

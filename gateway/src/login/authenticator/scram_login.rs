@@ -8,7 +8,7 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_storage::directory::{Account, ScramKeys};
-use sterna_storage::types::{AccountId, Address, Secret};
+use sterna_storage::types::{AccountId, Address, Credential, Secret};
 use tokio::time::timeout;
 
 use super::{Authenticator, LoginError, Shared, VerifiedPassword, unavailable};
@@ -87,11 +87,16 @@ impl Authenticator {
                 Ok(Accepted::Continue(Exchange::scram_challenge(challenge)))
             }
             Request::Proof(proof) => {
-                let (account, signature) = self.in_equal_time(self.verify_proof(proof, source)).await?;
+                let (account, credential, signature) =
+                    self.in_equal_time(self.verify_proof(proof, source)).await?;
                 self.check_authorization(&account, proof.authorization_id.as_deref()).await?;
-                Ok(Accepted::Continue(Exchange::scram_signature(&proof.login, account, signature)))
+                Ok(Accepted::Continue(Exchange::scram_signature(
+                    &proof.login,
+                    (account, credential),
+                    signature,
+                )))
             }
-            Request::Done(account) => Ok(Accepted::Account(account.clone())),
+            Request::Done((account, credential)) => Ok(Accepted::Account(account.clone(), *credential)),
         }
     }
 
@@ -100,7 +105,7 @@ impl Authenticator {
         &self,
         proof: &ClientProof,
         source: IpAddr,
-    ) -> Result<(Arc<Account>, String), LoginError> {
+    ) -> Result<(Arc<Account>, Credential, String), LoginError> {
         let shared = &self.shared;
         let account = shared.directory.account_by_login(&proof.login).await.map_err(unavailable)?;
         if let Some(account) = account.as_ref().filter(|account| account.may_log_in()) {
@@ -113,7 +118,7 @@ impl Authenticator {
             });
             if let Some((password, signature)) = right {
                 app_password::record_use(&shared.directory, account.id, &password, None);
-                return Ok((account.clone(), signature));
+                return Ok((account.clone(), Credential::AppPassword(password.id), signature));
             }
         }
         // The same wrong password gives another proof each time: each attempt counts.
@@ -139,8 +144,10 @@ impl Authenticator {
         match (verified, account) {
             (Some(_), Some(account)) if !account.enabled => Err(LoginError::Disabled),
             (Some((password, signature)), Some(account)) if !account.shared => match password {
-                VerifiedPassword::Own => Ok((self.without_second_factor(account).await?, signature)),
-                VerifiedPassword::Temporary(_) => Ok((account, signature)),
+                VerifiedPassword::Own => {
+                    Ok((self.without_second_factor(account).await?, Credential::Password, signature))
+                }
+                VerifiedPassword::Temporary(_) => Ok((account, Credential::TemporaryPassword, signature)),
             },
             _ if outcome == Verification::Unchecked => Err(LoginError::Unavailable),
             _ => Err(LoginError::Invalid),

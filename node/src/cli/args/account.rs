@@ -81,6 +81,13 @@ pub enum AccountCommand {
     Role(RoleArguments),
     /// List, create or delete tokens, with which programs use the admin API in the name of an administrator
     Token(TokenArgs),
+    /// List or end the sessions of an account in browsers, or disconnect all its devices
+    Sessions(SessionsArgs),
+    /// List the logins of an account's mail programs in the last 30 days
+    Logins {
+        /// Address of the account
+        address: Address,
+    },
     /// Share an account's mailboxes with a user, or change the user's rights
     Share(ShareArgs),
     /// List the accounts that may use an account's mailboxes
@@ -151,6 +158,19 @@ pub struct TokenArgs {
     /// Delete the token with this id
     #[arg(long, value_name = "ID")]
     pub remove: Option<String>,
+}
+
+/// `sterna account sessions`
+#[derive(Debug, Args)]
+pub struct SessionsArgs {
+    /// Address of the account
+    pub address: Address,
+    /// End the session with this id
+    #[arg(long, value_name = "ID", conflicts_with = "end_all")]
+    pub end: Option<String>,
+    /// End all sessions in browsers, and disconnect all mail programs
+    #[arg(long)]
+    pub end_all: bool,
 }
 
 /// `sterna account undelete`

@@ -3,7 +3,7 @@
 import { get, path, post, put, remove } from './api.js';
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
-import { button, card, changed, confirm, dialog, field, showSecret } from './ui.js';
+import { button, card, changed, confirm, dialog, field, qrCode, showSecret } from './ui.js';
 
 const codeField = () => field(t('Code'), h('input', { name: 'code', required: true, autocomplete: 'one-time-code', inputmode: 'numeric' }), t('From the authenticator app'));
 
@@ -19,10 +19,9 @@ export function secondFactor(address, isOwn, done = () => {}) {
   };
   const create = async () => {
     const { secret, image } = await post(where);
-    const picture = h('img', { src: `data:image/svg+xml,${encodeURIComponent(image)}`, alt: t('QR code'), width: 200, height: 200 });
     dialog({
       title: t('Second factor'),
-      content: [h('p', {}, t('Scan this with an authenticator app, or type the secret. Mail programs then need app passwords: create them next.')), picture, h('p', { class: 'code break' }, secret), codeField()],
+      content: [h('p', {}, t('Scan this with an authenticator app, or type the secret. Mail programs then need app passwords: create them next.')), qrCode(image), h('p', { class: 'code break' }, secret), codeField()],
       submit: async ({ code }) => {
         const { recovery_codes: codes } = await put(where, { code });
         await refresh();

@@ -32,6 +32,11 @@ export function badge(text, kind = '') {
   return h('span', { class: `badge ${kind}` }, text);
 }
 
+/** Shows a QR code that the server has drawn as SVG. */
+export function qrCode(image) {
+  return h('img', { src: `data:image/svg+xml,${encodeURIComponent(image)}`, alt: t('QR code'), width: 200, height: 200 });
+}
+
 /** The head of a page: where it is, its title, and what can be done there. */
 export function head(title, { crumb, below, actions = [] } = {}) {
   return h('div', { class: 'head' },
@@ -189,13 +194,16 @@ export function pages({ load, show, empty, least = 40 }) {
   return element;
 }
 
-/** Findings of checks, worst first. */
-export function findings(list) {
-  const order = ['problem', 'unknown', 'optional', 'ok'];
-  const kinds = { problem: 'bad', unknown: 'warn', optional: '', ok: 'good' };
-  const names = { problem: t('Problem'), unknown: t('Unknown'), optional: t('Optional'), ok: t('OK') };
-  const sorted = [...list].sort((one, other) => order.indexOf(one.state) - order.indexOf(other.state));
+/** Findings of checks, worst first. `action` may return a button for a finding. */
+export function findings(list, action) {
+  const order = ['problem', 'unknown', 'accepted', 'optional', 'ok'];
+  const kinds = { problem: 'bad', unknown: 'warn', accepted: '', optional: '', ok: 'good' };
+  const names = { problem: t('Problem'), unknown: t('Unknown'), accepted: t('Accepted'), optional: t('Optional'), ok: t('OK') };
+  const state = (one) => (one.accepted ? 'accepted' : one.state);
+  const sorted = [...list].sort((one, other) => order.indexOf(state(one)) - order.indexOf(state(other)));
   return h('ul', { class: 'findings' }, sorted.map((one) => h('li', {},
-    h('span', {}, badge(names[one.state], kinds[one.state])),
-    h('span', { class: 'break' }, h('strong', {}, one.check), ` ${one.text}`, one.cure && h('span', { class: 'cure small' }, one.cure)))));
+    h('span', {}, badge(names[state(one)], kinds[state(one)])),
+    h('span', { class: 'break' }, h('strong', {}, one.check), ` ${one.text} `, one.alert && badge(t('Alert'), 'bad'),
+      one.cure && h('span', { class: 'cure small' }, one.cure)),
+    action && h('span', { class: 'action' }, action(one)))));
 }

@@ -11,7 +11,7 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::reply::Created;
 use crate::http::state::Context;
 use crate::http::types::{
-    AppPasswordView, Empty, NewAppPasswordReply, NewAppPasswordView, Page, WithPropagation,
+    AppPasswordView, Empty, NewAppPasswordReply, NewAppPasswordView, Page, WithPropagation, shown_id,
 };
 
 pub(in crate::http) async fn list(
@@ -45,8 +45,7 @@ pub(in crate::http) async fn delete(
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (address, id) = path.0;
     let account = load_or_404(&admin, &address).await?;
-    let number = u128::from_str_radix(&id, 16).ok().filter(|_| id.len() == 32 && !id.starts_with('+'));
-    let id = number.ok_or_else(|| ApiError::not_found("this app password"))?.to_be_bytes();
+    let id = shown_id::parse(&id).ok_or_else(|| ApiError::not_found("this app password"))?;
     admin.directory.delete_app_password(account.id, id).await?;
     tracing::info!(account = %account.address, "app password deleted");
     Ok(admin.changed(Empty {}).await)

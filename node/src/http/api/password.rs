@@ -41,8 +41,8 @@ pub(in crate::http) async fn change(
     };
     let account = admin.directory.update_account(account.id, change).await?;
     tracing::info!(account = %account.address, "password changed by its owner");
-    if let Some(signed_in) = caller.signed_in() {
-        let session = WebSession { password_mark: password_mark(&account), ..signed_in.session.clone() };
+    if let Some(session) = caller.session() {
+        let session = WebSession { password_mark: password_mark(&account), ..session.clone() };
         admin.directory.put_web_session(account.id, &session).await?;
     }
     Ok(admin.changed(Empty {}).await)

@@ -1,7 +1,6 @@
 //! Handlers for the second factor of an account.
 
 use axum::Json;
-use qrcodegen::{QrCode, QrCodeEcc};
 use sterna_gateway::login::totp;
 use sterna_storage::directory::{CodeMatch, CodeResult};
 use sterna_storage::types::{Address, Timestamp};
@@ -10,6 +9,7 @@ use super::account::load_or_404;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::qr_code;
 use crate::http::reply::Created;
 use crate::http::second_factor;
 use crate::http::state::Context;
@@ -41,7 +41,7 @@ pub(in crate::http) async fn create(
     let secret = totp::new_secret();
     admin.directory.start_second_factor(account.id, &secret).await?;
     let uri = totp::uri(&secret, &account.address.to_string());
-    let image = image(&uri).ok_or_else(|| ApiError::internal("address too long for a QR code"))?;
+    let image = qr_code::image(&uri).ok_or_else(|| ApiError::internal("address too long for a QR code"))?;
     Ok(Created(Json(NewSecondFactorReply { secret: totp::secret_text(&secret), uri, image })))
 }
 
@@ -82,18 +82,4 @@ pub(in crate::http) async fn remove(
     admin.directory.remove_second_factor(account.id).await?;
     tracing::info!(account = %account.address, "second factor removed");
     Ok(admin.changed(Empty {}).await)
-}
-
-/// Returns a QR code as SVG, with the quiet zone of four modules that readers need.
-fn image(text: &str) -> Option<String> {
-    let code = QrCode::encode_text(text, QrCodeEcc::Medium).ok()?;
-    let size = code.size();
-    let dark =
-        (0..size).flat_map(|y| (0..size).map(move |x| (x, y))).filter(|(x, y)| code.get_module(*x, *y));
-    let path: String = dark.map(|(x, y)| format!("M{} {}h1v1h-1z", x + 4, y + 4)).collect();
-    let edge = size + 8;
-    Some(format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {edge} {edge}\" shape-rendering=\"crispEdges\">\
-         <path fill=\"#fff\" d=\"M0 0h{edge}v{edge}H0z\"/><path d=\"{path}\"/></svg>"
-    ))
 }

@@ -9,11 +9,11 @@ use sterna_gateway::login::LoginError;
 use sterna_gateway::login::sasl::{Accepted, logged_login};
 use sterna_gateway::metrics;
 use sterna_storage::directory::{Account, CodeResult};
-use sterna_storage::types::Secret;
+use sterna_storage::types::{Credential, Secret};
 
 use crate::http::audit::{Client, client_name};
 use crate::http::audit_log::{RecordedChange, store};
-use crate::http::caller::{Caller, SignedIn};
+use crate::http::caller::{Caller, Proof, SignedIn};
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::Created;
@@ -37,7 +37,10 @@ pub(in crate::http) async fn login(
         return Err(ApiError::forbidden("the password would travel without encryption: use HTTPS"));
     }
     let verified = admin.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
-    metrics::login_ended("http", &verified.clone().map(Accepted::Account));
+    metrics::login_ended(
+        "http",
+        &verified.clone().map(|account| Accepted::Account(account, Credential::Password)),
+    );
     let account = verified.map_err(|error| {
         tracing::info!(%peer, login = logged_login(&login), %error, "http login refused");
         refusal(error)
@@ -47,7 +50,7 @@ pub(in crate::http) async fn login(
             tracing::info!(%peer, account = %account.address, "http login refused, no valid code");
         })?;
     }
-    let (secret, signed_in) = session::start(&admin, account).await?;
+    let (secret, signed_in) = session::start(&admin, account, peer, client_name(&headers)).await?;
     tracing::info!(%peer, account = %signed_in.account.address, "http login");
     if let Some(audit) = &admin.audit {
         let actor = signed_in.account.address.to_string();
@@ -108,12 +111,16 @@ pub(in crate::http) async fn show(admin: Context, caller: Caller) -> ApiResult<J
 }
 
 async fn view(admin: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
+    let (expires, csrf_token) = match &signed_in.proof {
+        Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
+        Proof::Token { expires, .. } => (*expires, String::new()),
+    };
     Ok(SessionView {
         address: signed_in.account.address.clone(),
         name: signed_in.account.name.clone(),
         role: RoleView::new(&admin.directory, &signed_in.role).await?,
-        expires: signed_in.session.expires,
-        csrf_token: signed_in.csrf_token.clone(),
+        expires,
+        csrf_token,
         second_factor_needed: signed_in.needs_second_factor,
     })
 }
@@ -125,9 +132,12 @@ pub(in crate::http) async fn logout(
     headers: HeaderMap,
     caller: Caller,
 ) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
-    if let Some(signed_in) = caller.signed_in() {
-        admin.directory.delete_web_session(signed_in.account.id, signed_in.session.id).await?;
-    }
+    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+        return Err(ApiError::invalid(
+            "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} deletes that of an account",
+        ));
+    };
+    admin.directory.delete_web_session(signed_in.account.id, session.id).await?;
     let cookie = removed_cookie(is_secure(entrance, &headers));
     Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
 }

@@ -14,7 +14,7 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::reply::Created;
 use crate::http::state::{ApiState, Context};
-use crate::http::types::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView};
+use crate::http::types::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView, shown_id};
 use crate::limits;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -68,19 +68,17 @@ pub(in crate::http) async fn delete(
     let (address, id) = path.0;
     let account = load_or_404(&admin, &address).await?;
     let tokens = admin.directory.api_tokens(account.id).await?;
-    let token =
-        tokens.iter().find(|token| shown_id(token) == id).ok_or_else(|| ApiError::not_found("this token"))?;
+    let token = tokens
+        .iter()
+        .find(|token| Some(token.id) == shown_id::parse(&id))
+        .ok_or_else(|| ApiError::not_found("this token"))?;
     admin.directory.delete_api_token(account.id, token.id).await?;
     tracing::info!(account = %account.address, name = token.name, "API token deleted");
     Ok(Json(Empty {}))
 }
 
-fn shown_id(token: &ApiToken) -> String {
-    format!("{:032x}", u128::from_be_bytes(token.id))
-}
-
 async fn view(admin: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
-    let id = shown_id(&token);
+    let id = shown_id::format(token.id);
     let ApiToken { name, created, expires, is_read_only: read_only, domains, .. } = token;
     let domains = match domains {
         Some(domains) => {

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use sterna_storage::directory::AppPassword;
 use sterna_storage::types::Timestamp;
 
+use super::shown_id;
+
 /// An app password, without the password.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AppPasswordView {
@@ -23,7 +25,7 @@ pub struct AppPasswordView {
 impl From<AppPassword> for AppPasswordView {
     fn from(password: AppPassword) -> Self {
         let AppPassword { id, name, created, last_used, scram: _ } = password;
-        Self { id: format!("{:032x}", u128::from_be_bytes(id)), name, created, last_used }
+        Self { id: shown_id::format(id), name, created, last_used }
     }
 }
 

@@ -8,8 +8,10 @@ mod app_password;
 mod audit;
 mod backups;
 mod bodies;
+mod checks;
 mod cluster;
 mod deleted;
+mod device;
 mod domain;
 mod group;
 mod import;
@@ -29,6 +31,7 @@ mod second_factor;
 mod session;
 mod settings;
 mod share;
+pub(in crate::http) mod shown_id;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
@@ -45,10 +48,12 @@ pub use backups::{
     RestoredView, StoredBackupView,
 };
 pub use bodies::{BodiesView, RequestsView, VerifyView};
+pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView};
 pub use cluster::{ClusterView, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
 pub use deleted::{
     DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
 };
+pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
 pub use domain::{
     AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsRecord, DomainChange, DomainView, NewDkimView,
     NewDomainView,

@@ -2,7 +2,6 @@
 
 use sterna_gateway::login::LoginError;
 use sterna_gateway::login::sasl::{self, Accepted, Exchange, Step};
-use sterna_gateway::metrics;
 use sterna_storage::types::Secret;
 
 use super::connection::{CloseReason, ImapConnection, bye};
@@ -21,7 +20,11 @@ impl ImapConnection {
         }
         self.directory_version = self.context.directory.version();
         let verified = self.context.authenticator.verify(login, password, self.connection.peer.ip()).await;
-        self.verified(tag, login, verified.map(Accepted::Account))
+        self.verified(
+            tag,
+            login,
+            verified.map(|(account, credential)| Accepted::Account(account, credential)),
+        )
     }
 
     pub(super) async fn authenticate(
@@ -83,10 +86,10 @@ impl ImapConnection {
         login: &str,
         verified: Result<Accepted, LoginError>,
     ) -> Result<(), CloseReason> {
-        metrics::login_ended("imap", &verified);
+        self.context.authenticator.login_ended("imap", self.connection.peer.ip(), &verified);
         let error = match verified {
             Ok(Accepted::Continue(_)) => return Ok(()),
-            Ok(Accepted::Account(account)) => {
+            Ok(Accepted::Account(account, _)) => {
                 tracing::info!(peer = %self.connection.peer, account = %account.address, "IMAP login");
                 self.session.account = Some(account);
                 self.connection.set_protected(true);

@@ -11,7 +11,14 @@ fn role(server: bool, domains: &[u64]) -> AdminRole {
 
 fn session(number: u8, created: i64) -> WebSession {
     let (created, expires) = (Timestamp::from_millis(created), Timestamp::from_millis(created + 100));
-    WebSession { id: [number; 16], created, expires, password_mark: [0; 16] }
+    WebSession {
+        id: [number; 16],
+        created,
+        expires,
+        password_mark: [0; 16],
+        source: Some([192, 0, 2, number].into()),
+        client: "Browser".into(),
+    }
 }
 
 #[test]

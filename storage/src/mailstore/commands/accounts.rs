@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::mailboxes::insert_mailbox;
+use super::push::set_indexed;
 use crate::kv::key::subspace;
 use crate::kv::record::Record;
 use crate::kv::{RangeOptions, Transaction};
@@ -63,6 +64,7 @@ impl MailStore {
             add_usage(tx, account, record.domain, -octets.unwrap_or(0), 0);
             tx.clear_range(keys::all_of_account(subspace::COUNTERS, account));
             tx.clear_range(keys::all_of_account(subspace::MAILBOX_NAME, account));
+            set_indexed(tx, account, false).await?;
             tx.set(DeferredTask::Erase { account }.key(), Bytes::new());
             mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()
         };

@@ -54,6 +54,14 @@ pub(in crate::mailstore) fn uploaded(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(5).finish()
 }
 
+pub(in crate::mailstore) fn logins(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(6).finish()
+}
+
+pub(in crate::mailstore) fn push_subscriptions(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(7).finish()
+}
+
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {
     KeyWriter::new(subspace::DOMAIN_USAGE).u64(domain.0).u8(shard).finish()
 }

@@ -6,6 +6,7 @@ mod commands;
 mod concurrency;
 mod deferred;
 mod deleted;
+mod devices;
 mod import;
 mod mailboxes;
 mod metadata;

@@ -82,7 +82,7 @@ impl Fixture {
         assert_eq!(String::from_utf8_lossy(&last.text), expected);
         let Step::Credentials(confirmed) = last.exchange.respond(b"") else { panic!("not confirmed") };
         match self.authenticator.authenticate(&confirmed, source).await? {
-            Accepted::Account(account) => Ok(account),
+            Accepted::Account(account, _) => Ok(account),
             Accepted::Continue(more) => panic!("{more:?}"),
         }
     }
@@ -95,7 +95,7 @@ impl Fixture {
         let Step::Credentials(credentials) = step else { panic!("{step:?}") };
         match self.authenticator.authenticate(&credentials, source).await? {
             Accepted::Continue(next) => Ok(next),
-            Accepted::Account(account) => panic!("too early: {account:?}"),
+            Accepted::Account(account, _) => panic!("too early: {account:?}"),
         }
     }
 

@@ -4,6 +4,7 @@ import { absence } from '../absence.js';
 import { aliasesOf } from '../aliases.js';
 import { appPasswords } from '../app_passwords.js';
 import { get, patch, path, put, remove } from '../api.js';
+import { devices } from '../devices.js';
 import { h } from '../dom.js';
 import { date, number, readQuota, size } from '../format.js';
 import { t } from '../i18n.js';
@@ -32,6 +33,7 @@ export async function showAccount(address, session) {
     h('div', { class: 'columns' },
       h('div', { class: 'stack' }, settings(account, session), aliasesOf(address)),
       h('div', { class: 'stack' }, storage(account), absence(address), secondFactor(address, address === session.address), appPasswords(address, address === session.address), roleCard(address, role, session))),
+    devices(address),
   ];
 }
 

@@ -1,10 +1,12 @@
-// The page of every account: password, aliases, absence note, deleted mail, and what has happened to its mail.
+// The page of every account: password, devices, aliases, absence note, deleted mail, and what has happened to its mail.
 
 import { get, path, put } from '../api.js';
 import { absence } from '../absence.js';
 import { aliasesOf } from '../aliases.js';
 import { appPasswords } from '../app_passwords.js';
+import { clientSetup } from '../client_setup.js';
 import { deletedMail } from '../deleted.js';
+import { devices } from '../devices.js';
 import { fill, h } from '../dom.js';
 import { groupsOfOwner } from '../groups.js';
 import { t } from '../i18n.js';
@@ -19,7 +21,10 @@ export async function show({ session }) {
   const below = h('p', { class: 'muted number' }, t('{name}, storage used: ', { name: account.name || address }), usage(account));
   return [
     head(t('My account'), { below }),
-    h('div', { class: 'columns' }, absence(address), h('div', { class: 'stack' }, password(address), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
+    h('div', { class: 'columns' },
+      h('div', { class: 'stack' }, absence(address), clientSetup(address)),
+      h('div', { class: 'stack' }, password(address), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
+    devices(address),
     deletedMail(address),
     mail(address),
   ];

@@ -1,0 +1,153 @@
+"""A push service on loopback and a JMAP client that subscribes to it. The package `http-ece` decrypts the messages.
+
+Arguments: step, login, password, port of the push service, its certificate and key, then the ports HTTP:MX:IMAP of each
+node. The name push.test leads to 127.0.0.1.
+"""
+
+import http.server
+import imaplib
+import json
+import queue
+import smtplib
+import ssl
+import sys
+import threading
+import time
+import urllib.request
+from base64 import b64encode, urlsafe_b64encode
+
+import http_ece
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+step, login, password, port, certificate, key, *nodes = sys.argv[1:]
+nodes = [[int(one) for one in node.split(":")] for node in nodes]
+PRIVATE_KEY, SECRET = ec.derive_private_key(8291, ec.SECP256R1()), b"sixteen octets.."
+PUBLIC_KEY = PRIVATE_KEY.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
+KEYS = {"p256dh": urlsafe_b64encode(PUBLIC_KEY).decode(), "auth": urlsafe_b64encode(SECRET).decode()}
+received = {path: queue.Queue() for path in ("/mail", "/flags", "/unverified", "/moved", "/revoked")}
+statuses = {"/moved": 307}
+
+
+class PushService(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        assert int(self.headers["TTL"]) > 0 and self.headers["Content-Type"] == "application/json"
+        if self.path == "/mail":
+            assert self.headers["Content-Encoding"] == "aes128gcm"
+            body = http_ece.decrypt(body, private_key=PRIVATE_KEY, auth_secret=SECRET)
+        self.send_response(statuses.pop(self.path, 201))
+        self.send_header("Location", "/unverified")
+        self.end_headers()
+        received[self.path].put(json.loads(body))
+
+
+def call(method, arguments, node=0, secret=password):
+    body = json.dumps({"using": ["urn:ietf:params:jmap:core"], "methodCalls": [[method, arguments, "c"]]})
+    headers = {"Authorization": "Basic " + b64encode(f"{login}:{secret}".encode()).decode()}
+    request = urllib.request.Request(f"http://127.0.0.1:{nodes[node][0]}/jmap/api", body.encode(), headers)
+    return json.load(urllib.request.urlopen(request, timeout=60))["methodResponses"][0][1]
+
+
+def create(url, secret=password, **more):
+    return call("PushSubscription/set", {"create": {"new": {"deviceClientId": "phone", "url": url} | more}}, secret=secret)
+
+
+def subscribe(path, **more):
+    """Returns the id and the code that the push service has got."""
+    made = create(f"https://push.test:{port}{path}", **more)["created"]["new"]
+    message = received[path].get(timeout=60)
+    assert (message["@type"], message["pushSubscriptionId"]) == ("PushVerification", made["id"]), message
+    return made["id"], message["verificationCode"]
+
+
+def verify(id, code, **options):
+    return call("PushSubscription/set", {"update": {id: {"verificationCode": code}}}, node=1, **options)
+
+
+def listed(**options):
+    return {one["id"]: one for one in call("PushSubscription/get", {"ids": None}, **options)["list"]}
+
+
+def change(path):
+    [(account, states)] = received[path].get(timeout=60)["changed"].items()
+    return account, states
+
+
+def deliver(node):
+    with smtplib.SMTP("127.0.0.1", nodes[node][1]) as server:
+        server.sendmail("someone@elsewhere.test", [login], "Subject: new\r\n\r\nHello.\r\n")
+
+
+def subscribe_and_revoke():
+    """Subscribes with an app password, which sees no other subscriptions, and deletes the password."""
+    browser, headers = urllib.request.build_opener(urllib.request.HTTPCookieProcessor), {"Content-Type": "application/json"}
+
+    def api(method, path, body=None):
+        url = f"http://127.0.0.1:{nodes[0][0]}/v1{path}"
+        return json.load(browser.open(urllib.request.Request(url, json.dumps(body).encode(), headers, method=method), timeout=60))
+
+    headers["X-CSRF-Token"] = api("POST", "/session", {"login": login, "password": password})["csrf_token"]
+    made = api("POST", f"/accounts/{login}/app-passwords", {"name": "Phone"})
+    id, code = subscribe("/revoked", secret=made["password"])
+    assert list(listed(secret=made["password"])) == [id] and id not in listed()
+    assert verify(id, code)["notUpdated"][id]["type"] == "notFound"
+    assert verify(id, code, secret=made["password"])["updated"] == {id: None}
+    api("DELETE", f"/accounts/{login}/app-passwords/{made['id']}")
+
+
+def refused():
+    """Without the setting, loopback is refused by address and by name."""
+    for host in ("127.0.0.1", "push.test"):
+        error = create(f"https://{host}:{port}/mail")["notCreated"]["new"]
+        assert error["properties"] == ["url"] and "no public address" in error["description"], error
+    assert not listed()
+
+
+def first():
+    assert create(f"http://push.test:{port}/mail")["notCreated"]["new"]["properties"] == ["url"]
+    unverified, _ = subscribe("/unverified")
+    subscribe("/moved")
+    mail, code = subscribe("/mail", keys=KEYS, types=["EmailDelivery"])
+    assert verify(mail, "guess")["notUpdated"][mail]["type"] == "invalidProperties"
+    assert verify(mail, code)["updated"] == {mail: None}
+    assert (listed()[mail]["verificationCode"], listed()[unverified]["verificationCode"]) == (code, None)
+    assert call("PushSubscription/get", {"properties": ["url"]})["type"] == "forbidden"
+    subscribe_and_revoke()
+
+    # One push for each message, whichever node accepts it. A second one would be in the place of the next.
+    for node in range(len(nodes)):
+        deliver(node)
+        assert change("/mail")[1] == {"EmailDelivery": str(node + 1)}
+
+    # Flags change the state of Email, but not that of EmailDelivery. The service has dropped this subscription.
+    flags, code = subscribe("/flags")
+    verify(flags, code)
+    statuses["/flags"] = 410
+    with imaplib.IMAP4("127.0.0.1", nodes[2][2]) as imap:
+        imap.starttls()
+        imap.login(login, password)
+        imap.select()
+        imap.store("1", "+FLAGS", "\\Seen")
+    account, states = change("/flags")
+    assert sorted(states) == ["Email", "Mailbox", "Thread"], states
+    assert states["Email"] == call("Email/get", {"accountId": account, "ids": []})["state"]
+    deadline = time.monotonic() + 60
+    while flags in listed():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+    assert call("PushSubscription/set", {"destroy": [unverified]})["destroyed"] == [unverified]
+
+
+def later():
+    """The message that arrived while the service was down, and after the sending node had stopped."""
+    assert change("/mail")[1] == {"EmailDelivery": "4"}
+
+
+service = http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), PushService)
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain(certificate, key)
+service.socket = context.wrap_socket(service.socket, server_side=True)
+threading.Thread(target=service.serve_forever, daemon=True).start()
+{"refused": refused, "first": first, "later": later}[step]()
+assert all(messages.empty() for messages in received.values()), {path: list(one.queue) for path, one in received.items()}

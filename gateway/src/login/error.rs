@@ -1,0 +1,26 @@
+//! Why a login fails, in all protocols.
+
+use std::time::Duration;
+
+/// Why a login failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum LoginError {
+    /// Wrong login or password, or a SASL authorization id of another account. Callers must not reveal which.
+    #[error("wrong login or password")]
+    Invalid,
+    /// Too many failures; the password was not verified (`[UNAVAILABLE]`, `454 4.7.0`).
+    #[error("too many failed logins")]
+    Locked {
+        /// Time until the next attempt is allowed.
+        retry_after: Duration,
+    },
+    /// The password was correct, but the account is disabled.
+    #[error("the account is disabled")]
+    Disabled,
+    /// The password was correct, but the account has a second factor: mail programs need passwords of their own.
+    #[error("the account needs an app password in mail programs")]
+    AppPasswordNeeded,
+    /// The password could not be verified; try again later (`[UNAVAILABLE]`, `454 4.7.0`).
+    #[error("login could not be checked, try again later")]
+    Unavailable,
+}

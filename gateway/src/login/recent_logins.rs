@@ -1,0 +1,168 @@
+//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit, and one that
+//! repeats protocol, address and credential within [`limits::LOGIN_RECORD_INTERVAL`] causes none.
+
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use sterna_storage::Result;
+use sterna_storage::limits::RECENT_LOGINS;
+use sterna_storage::mailstore::{MailStore, RecentLogin};
+use sterna_storage::types::{AccountId, Credential, Timestamp};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+
+/// The recent logins of all accounts. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct RecentLogins(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    /// Logins that were recorded in this interval.
+    recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
+    /// Logins that are not stored yet, oldest first.
+    pending: HashMap<AccountId, Vec<RecentLogin>>,
+}
+
+impl RecentLogins {
+    /// Records a login, unless it repeats one or too many wait to be stored.
+    pub(super) fn record(
+        &self,
+        account: AccountId,
+        protocol: &'static str,
+        source: IpAddr,
+        credential: Credential,
+    ) {
+        let source = source.to_canonical();
+        let (key, mut state) = ((account, protocol, source, credential), self.0.lock());
+        if state.recorded.contains(&key) {
+            return;
+        }
+        let is_full = match state.pending.get(&account) {
+            Some(pending) => pending.len() >= RECENT_LOGINS,
+            None => state.pending.len() >= limits::LOGIN_PENDING_ACCOUNTS,
+        };
+        if is_full {
+            return;
+        }
+        if state.recorded.len() >= limits::LOGIN_RECORDED_ENTRIES {
+            state.recorded.clear();
+        }
+        state.recorded.insert(key);
+        let login = RecentLogin { protocol: protocol.to_owned(), source, credential, at: Timestamp::now() };
+        state.pending.entry(account).or_default().push(login);
+    }
+
+    /// Returns the logins of an account on all nodes, newest first. Those of other nodes appear once they are stored.
+    pub async fn list(&self, store: &MailStore, account: AccountId) -> Result<Vec<RecentLogin>> {
+        // In this order: a login stays pending until it is stored.
+        let pending = self.0.lock().pending.get(&account).cloned().unwrap_or_default();
+        Ok(RecentLogin::newest([pending, store.logins(account).await?].concat(), Timestamp::now()))
+    }
+
+    /// Stores the pending logins at intervals, and once more after `stop`.
+    pub async fn run(self, store: MailStore, stop: CancellationToken) {
+        let mut began = Instant::now();
+        let repeat = async {
+            loop {
+                tokio::time::sleep(limits::LOGIN_STORE_INTERVAL).await;
+                if began.elapsed() >= limits::LOGIN_RECORD_INTERVAL {
+                    began = Instant::now();
+                    self.0.lock().recorded = HashSet::new();
+                }
+                self.store_pending(&store).await;
+            }
+        };
+        stop.run_until_cancelled(repeat).await;
+        // Without a quorum they are lost.
+        let _ = tokio::time::timeout(limits::LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
+    }
+
+    async fn store_pending(&self, store: &MailStore) {
+        let all: Vec<_> = self.0.lock().pending.clone().into_iter().collect();
+        for batch in all.chunks(limits::LOGIN_BATCH_ACCOUNTS) {
+            match store.add_logins(batch, Timestamp::now()).await {
+                Ok(()) => {}
+                Err(error) if error.is_temporary() => {
+                    return tracing::debug!(%error, "cannot store recent logins, will retry");
+                }
+                Err(error) => tracing::warn!(%error, "cannot store recent logins, dropping them"),
+            }
+            let mut state = self.0.lock();
+            for (account, stored) in batch {
+                let mut pending = state.pending.remove(account).unwrap_or_default();
+                pending.retain(|login| !stored.contains(login));
+                state.pending.extend((!pending.is_empty()).then_some((*account, pending)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage::kv::{Database, MemoryEngine};
+    use sterna_storage::mailstore::MailStoreConfig;
+    use sterna_storage::types::{DomainId, Secret};
+
+    use super::*;
+
+    const HOME: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
+
+    #[tokio::test]
+    async fn logins_share_commits_and_repeats_cause_none() {
+        let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+        let store = MailStore::new(db.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
+        let accounts: Vec<_> = (1..=50).map(|id| (AccountId(id), DomainId(1))).collect();
+        store.add_accounts(&accounts).await.expect("made");
+        let version = async || db.begin().read_version().await.expect("reads");
+        let (one, other, ann) = (RecentLogins::default(), RecentLogins::default(), AccountId(1));
+        let log_in = |source: IpAddr| {
+            accounts
+                .iter()
+                .for_each(|(account, _)| one.record(*account, "imap", source, Credential::Password));
+        };
+        let count = async |node: &RecentLogins| node.list(&store, ann).await.expect("lists").len();
+
+        let before = version().await;
+        log_in(HOME.into());
+        assert_eq!((count(&one).await, count(&other).await, version().await), (1, 0, before));
+        one.store_pending(&store).await;
+        assert_eq!((count(&one).await, count(&other).await), (1, 1));
+
+        let before = version().await;
+        log_in(HOME.into());
+        log_in(HOME.to_ipv6_mapped().into());
+        one.store_pending(&store).await;
+        assert_eq!(version().await, before);
+
+        other.record(ann, "smtp", HOME.into(), Credential::Token);
+        let stop = CancellationToken::new();
+        stop.cancel();
+        other.run(store.clone(), stop).await;
+        assert_eq!(count(&one).await, 2, "stored at the shutdown");
+    }
+
+    #[test]
+    fn pending_logins_are_limited() {
+        let logins = RecentLogins::default();
+        for host in 0..=255 {
+            logins.record(AccountId(0), "imap", Ipv4Addr::new(192, 0, 2, host).into(), Credential::Password);
+        }
+        for id in 1..2 * limits::LOGIN_PENDING_ACCOUNTS as u64 {
+            logins.record(AccountId(id), "imap", HOME.into(), Credential::Password);
+        }
+        let pending = &logins.0.lock().pending;
+        assert_eq!(
+            (pending.len(), pending[&AccountId(0)].len()),
+            (limits::LOGIN_PENDING_ACCOUNTS, RECENT_LOGINS)
+        );
+    }
+}

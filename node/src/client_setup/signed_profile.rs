@@ -1,0 +1,36 @@
+//! The Apple profile with a signature of the server's certificate.
+
+use sterna_gateway::net::{ServerTls, is_valid_for};
+use sterna_storage::types::Address;
+
+use super::mail_servers::MailServers;
+use super::{apple_profile, signature};
+
+/// What the answers to mail programs are made of.
+#[derive(Debug, Clone)]
+pub struct ClientSetup {
+    /// What is announced.
+    pub servers: MailServers,
+    /// Certificates that may sign profiles; `None` in tests.
+    pub tls: Option<ServerTls>,
+}
+
+impl ClientSetup {
+    /// Returns the profile of an address, and whether it is signed: only if a certificate for the announced host name
+    /// allows it.
+    pub fn signed_profile(&self, address: &Address) -> (Vec<u8>, bool) {
+        let document = apple_profile::document(&self.servers, address).into_bytes();
+        let keys = self.tls.iter().flat_map(ServerTls::loaded);
+        let mut keys = keys.filter(|key| is_valid_for(key, self.servers.host_name.as_str()));
+        match keys.find_map(|key| signature::sign(&key, &document)) {
+            Some(signed) => (signed, true),
+            None => (document, false),
+        }
+    }
+}
+
+/// Returns path and query of that profile on the HTTPS port.
+pub fn signed_profile_path(address: &Address) -> String {
+    let address: String = url::form_urlencoded::byte_serialize(address.to_string().as_bytes()).collect();
+    format!("/email.mobileconfig?email={address}&signed=yes")
+}

@@ -1,0 +1,60 @@
+// Where an account is logged in: sessions in browsers, and recent logins of mail programs.
+
+import { get, path, remove } from './api.js';
+import { fill, h } from './dom.js';
+import { time } from './format.js';
+import { t } from './i18n.js';
+import { attempt, badge, button, card, cardTitle, changed, confirm, notice, pages, table } from './ui.js';
+
+const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
+// The first match counts: Edge also names Chrome, Chrome names Safari, and Android names Linux.
+const BROWSERS = [['Edg', 'Edge'], ['Firefox', 'Firefox'], ['FxiOS', 'Firefox'], ['Chrome', 'Chrome'], ['CriOS', 'Chrome'], ['Safari', 'Safari']];
+const SYSTEMS = [['Android', 'Android'], ['iPhone', 'iPhone'], ['iPad', 'iPad'], ['Windows', 'Windows'], ['Macintosh', 'Mac'], ['Linux', 'Linux']];
+
+function browserName(client) {
+  const names = [BROWSERS, SYSTEMS].map((known) => known.find(([word]) => client.includes(word))?.[1]).filter(Boolean);
+  return names.join(', ') || client || t('Unknown');
+}
+
+function credential({ credential: kind, app_password_name: name }) {
+  if (kind === 'app_password') return name ? t('App password {name}', { name }) : t('A deleted app password');
+  if (kind === 'temporary_password') return badge(t('Temporary password of an administrator'), 'warn');
+  return kind === 'token' ? t('Single sign-on') : t('Password');
+}
+
+/** A card with the sessions and logins of an account. */
+export function devices(address) {
+  const sessions = ['accounts', address, 'sessions'];
+  const load = async () => {
+    const both = await Promise.all([get(path(sessions)), get(path(['accounts', address, 'logins']))]);
+    return { items: both.flatMap((page) => page.items) };
+  };
+  const action = (one) => (one.current ? badge(t('This browser'), 'good') : one.id && button(t('End'), () => end(one), 'plain danger'));
+  const list = () => pages({
+    load,
+    show: (items) => table([
+      [t('Program'), (one) => (one.id ? h('span', { class: 'break', title: one.client }, browserName(one.client)) : PROTOCOLS[one.protocol] ?? one.protocol)],
+      [t('IP address'), (one) => h('span', { class: 'break' }, one.source ?? t('Unknown'))],
+      [t('Last login'), (one) => time(one.at ?? one.created)],
+      [t('Logged in with'), credential],
+      ['', action, 'actions'],
+    ], items, t('Devices and sessions')),
+    empty: t('No logins in the last 30 days.'),
+  });
+  const content = h('div', {}, list());
+  const end = ({ id }) => attempt(async () => {
+    await remove(path([...sessions, id]));
+    notice(t('The session has ended.'));
+    fill(content, list());
+  });
+  const endAll = () => confirm({
+    title: t('Disconnect all devices?'),
+    text: t('Other browsers are logged out. Mail programs that know a valid password connect again: to keep one out, delete its app password or change the password.'),
+    label: t('Disconnect'),
+    submit: async () => {
+      changed(t('All other sessions have ended.'), await remove(path(sessions)));
+      fill(content, list());
+    },
+  });
+  return card(cardTitle(t('Devices and sessions'), button(t('Disconnect all'), endAll, 'plain danger')), content);
+}

@@ -1,0 +1,219 @@
+//! Notifies the push subscriptions of one account. What each was last told is stored with it, so another node continues
+//! where this one has stopped.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use sterna_storage::directory::{Account, Directory, MaybeStale};
+use sterna_storage::kv::Watch;
+use sterna_storage::mailstore::{MailStore, PushSubscription, PushSubscriptions};
+use sterna_storage::types::{AccountId, Backoff, Credential, Timestamp};
+use sterna_storage::{Error, Result};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::push_states::States;
+use super::push_subscription::credential_mark;
+use super::state::of_content;
+use crate::limits;
+use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
+
+/// What the notifiers of a node share.
+pub(super) struct NotifierContext {
+    pub(super) store: MailStore,
+    pub(super) directory: Directory,
+    pub(super) client: PushClient,
+    /// Limits the accounts that are read at the same time.
+    pub(super) reads: Semaphore,
+    /// Limits the accounts with watches.
+    pub(super) watched: Arc<Semaphore>,
+}
+
+/// Notifies the subscriptions of an account.
+pub(super) struct Notifier {
+    context: Arc<NotifierContext>,
+    account: AccountId,
+    watch_permit: Option<OwnedSemaphorePermit>,
+    /// Subscriptions whose last push has failed, with the time of the next attempt.
+    retries: HashMap<[u8; 16], (Backoff, Instant)>,
+}
+
+impl Notifier {
+    pub(super) fn new(context: Arc<NotifierContext>, account: AccountId) -> Self {
+        Self { context, account, watch_permit: None, retries: HashMap::new() }
+    }
+
+    /// Runs until it is cancelled.
+    pub(super) async fn run(mut self) {
+        loop {
+            // First, so that no change is missed after the states were read.
+            let (began, watch) = (Instant::now(), self.watch().await);
+            let mut pause = limits::JMAP_PUSH_CHECK_INTERVAL;
+            let result = match self.notify().await {
+                Err(Error::NotFound(_)) => self.forget_deleted().await,
+                result => result,
+            };
+            if let Err(error) = result.as_ref().and(watch.as_ref()) {
+                tracing::debug!(%error, account = %self.account, "cannot look for changes to push, will retry");
+                pause = limits::PUSH_RETRY_FIRST;
+            }
+            let retries = self.retries.values().map(|(_, at)| *at).filter(|at| *at > began);
+            let due = retries.fold(Instant::now() + pause, Instant::min);
+            let watch = watch.ok().flatten();
+            let changed = async {
+                match watch {
+                    // A watch fails when its voter does, or when there are too many.
+                    Some(watch) => {
+                        if watch.await.is_err() {
+                            sleep(limits::PUSH_RETRY_FIRST).await;
+                        }
+                    }
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                // Several changes in a short time become one push.
+                () = changed => sleep(limits::PUSH_DELAY).await,
+                () = sleep_until(due) => {}
+            }
+        }
+    }
+
+    /// Returns a watch of the account; `None` if too many others have one.
+    async fn watch(&mut self) -> Result<Option<Watch>> {
+        let context = &self.context;
+        self.watch_permit =
+            self.watch_permit.take().or_else(|| context.watched.clone().try_acquire_owned().ok());
+        if self.watch_permit.is_none() {
+            return Ok(None);
+        }
+        let _permit = context.reads.acquire().await;
+        context.store.watch_for_push(self.account).await.map(Some)
+    }
+
+    async fn forget_deleted(&self) -> Result<()> {
+        match self.context.store.push_subscriptions(self.account).await {
+            Err(Error::NotFound(_)) => self.context.store.forget_push_account(self.account).await,
+            result => result.map(drop),
+        }
+    }
+
+    /// Destroys the subscriptions that have ended, and notifies the others of what they do not know.
+    async fn notify(&mut self) -> Result<()> {
+        let (context, id) = (self.context.clone(), self.account);
+        let permit = context.reads.acquire().await;
+        let all = context.store.push_subscriptions(id).await?.list;
+        self.retries.retain(|id, _| all.iter().any(|one| one.id == *id));
+        let MaybeStale { found: account, is_current } =
+            context.directory.account_of_enabled_domain(id).await?;
+        if !is_current {
+            return Err(Error::Unavailable("the directory".into()));
+        }
+        let (now, mut live) = (Timestamp::now(), Vec::new());
+        for one in all {
+            if one.expires <= now {
+                // The client may have extended it meanwhile.
+                self.change(|all| all.list.retain(|one| one.expires > now)).await?;
+            } else if self.is_revoked(account.as_deref(), &one).await? {
+                self.destroy(&one, "its credential is revoked").await?;
+            } else if one.is_verified && account.as_ref().is_some_and(|account| account.may_log_in()) {
+                live.push(one);
+            }
+        }
+        if live.is_empty() {
+            return Ok(());
+        }
+        let states = States::read(&context.store, id).await?;
+        drop(permit);
+        for one in &live {
+            self.push(one, &states).await?;
+        }
+        Ok(())
+    }
+
+    /// `account` is `None` while its domain is disabled.
+    async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
+        match one.credential {
+            Credential::AppPassword(id) => {
+                Ok(self.context.directory.app_password(self.account, id).await?.is_none())
+            }
+            other => {
+                Ok(account.is_some_and(|account| credential_mark(account, other) != one.credential_mark))
+            }
+        }
+    }
+
+    async fn push(&mut self, one: &PushSubscription, states: &States) -> Result<()> {
+        let Some(change) = states.since(&one.notified, self.account, one.types.as_deref()) else {
+            return Ok(());
+        };
+        if self.retries.get(&one.id).is_some_and(|(_, at)| *at > Instant::now())
+            || one.expires <= Timestamp::now()
+        {
+            return Ok(());
+        }
+        match self.context.client.send(&one.url, one.keys.as_ref(), message(change)).await {
+            Ok(()) => {
+                self.retries.remove(&one.id);
+                let record = |all: &mut PushSubscriptions| {
+                    for stored in all.list.iter_mut().filter(|stored| stored.id == one.id) {
+                        stored.notified = states.hashes();
+                    }
+                };
+                self.change(record).await
+            }
+            Err(PushError::Gone) => self.destroy(one, "the push service no longer has it").await,
+            Err(PushError::Failed { reason, retry_after }) => {
+                let first =
+                    (Backoff::new(limits::PUSH_RETRY_FIRST, limits::PUSH_RETRY_LONGEST), Instant::now());
+                let (backoff, at) = self.retries.entry(one.id).or_insert(first);
+                let wanted = retry_after.unwrap_or(Duration::ZERO).min(limits::PUSH_RETRY_LONGEST);
+                let delay = backoff.next_delay().max(wanted);
+                *at = Instant::now() + delay;
+                tracing::info!(account = %self.account, reason, retry_s = delay.as_secs(), "cannot send a push message");
+                Ok(())
+            }
+        }
+    }
+
+    async fn destroy(&self, one: &PushSubscription, reason: &str) -> Result<()> {
+        self.change(|all| all.list.retain(|stored| stored.id != one.id)).await?;
+        tracing::info!(account = %self.account, reason, "push subscription destroyed");
+        Ok(())
+    }
+
+    async fn change(&self, change: impl Fn(&mut PushSubscriptions) + Send + Sync) -> Result<()> {
+        self.context.store.change_push_subscriptions(self.account, change).await
+    }
+}
+
+/// Returns a `StateChange` as text. With hundreds of mailboxes the states are too long for a push service, and are replaced
+/// by hashes: the client finds them different from its own, and asks for the changes.
+fn message(mut change: Value) -> String {
+    if change.to_string().len() > PLAINTEXT_OCTETS {
+        let accounts =
+            change["changed"].as_object_mut().into_iter().flat_map(|accounts| accounts.values_mut());
+        for state in accounts.filter_map(Value::as_object_mut).flat_map(|types| types.values_mut()) {
+            *state = of_content(&*state).into();
+        }
+    }
+    change.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_states_fit_into_push_message() {
+        let text = |state: &str| {
+            let states = States::from_id(&format!("{state}.{state}")).expect("valid");
+            message(states.since(&[], AccountId(1), None).expect("all have changed"))
+        };
+        assert!(text("short").contains(r#""Email":"short""#));
+        let (one, other) = (text(&"a".repeat(2000)), text(&"b".repeat(2000)));
+        assert!(one.len() < 200 && one != other, "{one}");
+    }
+}

@@ -1,0 +1,112 @@
+//! Elects the node that sends all push messages, and runs a notifier there for each account with subscriptions. While
+//! there are none, no lease is renewed.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway::net::Drain;
+use sterna_storage::directory::Directory;
+use sterna_storage::kv::Watch;
+use sterna_storage::kv::lease::{Lease, RENEW_INTERVAL};
+use sterna_storage::mailstore::MailStore;
+use sterna_storage::types::AccountId;
+use sterna_storage::{Error, Result};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::push_notifier::{Notifier, NotifierContext};
+use crate::limits;
+use crate::web_push::PushClient;
+
+/// Sends the push messages of the installation while it holds the lease.
+pub struct PushWorker {
+    context: Arc<NotifierContext>,
+    lease: Lease,
+    notifiers: HashMap<AccountId, AbortOnDropHandle<()>>,
+    /// Revision of the list of accounts for which notifiers run; `None` if this node sends nothing.
+    revision: Option<Bytes>,
+}
+
+impl PushWorker {
+    /// Creates the worker of a node.
+    pub fn new(store: MailStore, directory: Directory, client: PushClient) -> Self {
+        let lease = store.push_lease();
+        let reads = Semaphore::new(limits::PUSH_CONCURRENT_READS);
+        let watched = Arc::new(Semaphore::new(limits::PUSH_WATCHED_ACCOUNTS));
+        let context = Arc::new(NotifierContext { store, directory, client, reads, watched });
+        Self { context, lease, notifiers: HashMap::new(), revision: None }
+    }
+
+    /// Runs until the server shuts down, then releases the lease.
+    pub async fn run(mut self, drain: Drain) {
+        tokio::select! {
+            () = self.follow() => {}
+            () = drain.started() => {}
+        }
+        if self.revision.is_some() {
+            self.stop_sending();
+            // Otherwise it expires.
+            let _ = timeout(RENEW_INTERVAL, self.lease.release()).await;
+        }
+    }
+
+    async fn follow(&mut self) {
+        loop {
+            // A node that cannot renew the lease stops before another one takes it over.
+            let renewed = timeout(RENEW_INTERVAL, self.renew()).await;
+            match renewed.unwrap_or_else(|_| Err(Error::Unavailable("the lease for push".into()))) {
+                Ok(watch) => {
+                    if !matches!(timeout(RENEW_INTERVAL, watch).await, Ok(Err(_))) {
+                        sleep(limits::JMAP_PUSH_DELAY).await;
+                        continue;
+                    }
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "cannot renew the lease for push, will retry");
+                    self.stop_sending();
+                }
+            }
+            sleep(limits::PUSH_DELAY).await;
+        }
+    }
+
+    /// Renews the lease, and starts and stops notifiers. Returns a watch of the list of accounts.
+    async fn renew(&mut self) -> Result<Watch> {
+        let store = self.context.store.clone();
+        let (revision, watch) = store.watch_push_accounts().await?;
+        if store.push_accounts(None, 1).await?.is_empty() || !self.lease.acquire(Instant::now).await? {
+            self.stop_sending();
+        } else if self.revision != revision {
+            let accounts = all_accounts(&store).await?;
+            if self.revision.is_none() {
+                tracing::info!(accounts = accounts.len(), "this node sends the push messages");
+            }
+            self.notifiers.retain(|account, _| accounts.contains(account));
+            for account in accounts {
+                let start = || tokio::spawn(Notifier::new(self.context.clone(), account).run());
+                self.notifiers.entry(account).or_insert_with(|| AbortOnDropHandle::new(start()));
+            }
+            self.revision = revision;
+        }
+        Ok(watch)
+    }
+
+    fn stop_sending(&mut self) {
+        self.notifiers.clear();
+        self.revision = None;
+    }
+}
+
+async fn all_accounts(store: &MailStore) -> Result<HashSet<AccountId>> {
+    let (mut accounts, mut after) = (HashSet::new(), None);
+    loop {
+        let page = store.push_accounts(after, limits::PUSH_PAGE_ACCOUNTS).await?;
+        after = page.last().copied().filter(|_| page.len() == limits::PUSH_PAGE_ACCOUNTS);
+        accounts.extend(page);
+        if after.is_none() {
+            return Ok(accounts);
+        }
+    }
+}

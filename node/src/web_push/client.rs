@@ -1,0 +1,136 @@
+//! The HTTPS client that posts push messages. It follows no redirects and reads no bodies.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{StatusCode, redirect};
+use rustls::ClientConfig;
+use sterna_gateway::dns::Resolver;
+use sterna_gateway::net::ip_network::Network;
+use tokio::sync::Semaphore;
+
+use super::destination::{Destinations, NO_ADDRESS};
+use super::encryption::{Keys, encrypt};
+use crate::limits;
+
+/// Posts push messages. Cheap to clone.
+#[derive(Clone)]
+pub struct PushClient {
+    client: reqwest::Client,
+    resolver: GuardedResolver,
+    requests: Arc<Semaphore>,
+}
+
+/// Why a push service has not accepted a message.
+#[derive(Debug)]
+pub(crate) enum PushError {
+    /// The subscription no longer exists there (RFC 8030 §7.3).
+    Gone,
+    /// Another attempt may succeed.
+    Failed {
+        /// Text for the log, without the URL.
+        reason: String,
+        /// How long the service wants no further request.
+        retry_after: Option<Duration>,
+    },
+}
+
+impl PushError {
+    fn failed(reason: impl ToString) -> Self {
+        Self::Failed { reason: reason.to_string(), retry_after: None }
+    }
+}
+
+/// Resolves names to allowed addresses only. The client connects to exactly those, so a name cannot change its address
+/// between check and connection.
+#[derive(Clone)]
+struct GuardedResolver {
+    dns: Resolver,
+    destinations: Arc<Destinations>,
+}
+
+impl GuardedResolver {
+    async fn addresses(&self, name: &str) -> Result<Vec<IpAddr>, &'static str> {
+        let mut addresses = self.dns.host(name).await.map(|host| host.addresses).unwrap_or_default();
+        addresses.retain(|address| self.destinations.allows(*address));
+        if addresses.is_empty() { Err(NO_ADDRESS) } else { Ok(addresses) }
+    }
+}
+
+impl Resolve for GuardedResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        let resolver = self.clone();
+        Box::pin(async move {
+            let addresses = resolver.addresses(name.as_str()).await?;
+            // Port 0 is replaced by that of the URL.
+            Ok(Box::new(addresses.into_iter().map(|address| SocketAddr::new(address, 0))) as Addrs)
+        })
+    }
+}
+
+impl PushClient {
+    /// Creates a client for public addresses and those in `private_networks`.
+    pub fn new(dns: Resolver, tls: &ClientConfig, private_networks: Vec<Network>) -> reqwest::Result<Self> {
+        let resolver = GuardedResolver { dns, destinations: Arc::new(Destinations::new(private_networks)) };
+        let client = reqwest::Client::builder()
+            .dns_resolver(resolver.clone())
+            .redirect(redirect::Policy::none())
+            .pool_max_idle_per_host(limits::PUSH_IDLE_CONNECTIONS)
+            .pool_idle_timeout(limits::PUSH_TIMEOUT)
+            .timeout(limits::PUSH_TIMEOUT)
+            .tls_backend_preconfigured(tls.clone())
+            .https_only(true)
+            .no_proxy()
+            .build()?;
+        Ok(Self { client, resolver, requests: Arc::new(Semaphore::new(limits::PUSH_CONCURRENT_REQUESTS)) })
+    }
+
+    /// Says why messages could not be sent to a URL, without connecting to it.
+    pub(crate) async fn check(&self, url: &str) -> Result<(), &'static str> {
+        let url = self.resolver.destinations.parse(url)?;
+        let Some(name) = url.domain() else { return Ok(()) };
+        let found = tokio::time::timeout(limits::PUSH_TIMEOUT, self.resolver.addresses(name)).await;
+        found.map_err(|_| NO_ADDRESS)?.map(drop)
+    }
+
+    /// Posts a JSON text, encrypted if there are keys.
+    pub(crate) async fn send(
+        &self,
+        url: &str,
+        keys: Option<&Keys>,
+        message: String,
+    ) -> Result<(), PushError> {
+        // The settings may have changed since the URL was stored.
+        let url = self.resolver.destinations.parse(url).map_err(PushError::failed)?;
+        let _permit = self.requests.acquire().await;
+        let request = self.client.post(url).header(CONTENT_TYPE, "application/json");
+        let request = request.header("TTL", limits::PUSH_TTL.as_secs());
+        let request = match keys {
+            Some(keys) => {
+                let body =
+                    encrypt(keys, message.as_bytes()).ok_or_else(|| PushError::failed("invalid key"))?;
+                request.header(CONTENT_ENCODING, "aes128gcm").body(body)
+            }
+            None => request.body(message),
+        };
+        let failed = |error: reqwest::Error| {
+            PushError::failed(format!("{:#}", anyhow::Error::from(error.without_url())))
+        };
+        let response = request.send().await.map_err(failed)?;
+        match response.status() {
+            status if status.is_success() => Ok(()),
+            StatusCode::NOT_FOUND | StatusCode::GONE => Err(PushError::Gone),
+            status => {
+                let seconds =
+                    response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+                Err(PushError::Failed {
+                    reason: format!("status {status}"),
+                    retry_after: seconds.map(Duration::from_secs),
+                })
+            }
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Push subscriptions: one record per account, and an index of the accounts that have any. One node, the holder of a
+//! lease, watches those accounts.
+
+use bytes::Bytes;
+use futures::future::select_all;
+use serde::{Deserialize, Serialize};
+
+use crate::Result;
+use crate::kv::key::subspace;
+use crate::kv::lease::Lease;
+use crate::kv::record::Record;
+use crate::kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::{MailStore, MailboxName};
+use crate::types::{AccountId, Credential, MailboxKey, Timestamp};
+
+const LEASE: u8 = 0;
+const REVISION: u8 = 1;
+const INDEX: u8 = 2;
+
+/// A URL that is notified of changes in an account. Stored inside a record: its fields never change.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PushSubscription {
+    /// Random.
+    pub id: [u8; 16],
+    /// What its creator has logged in with.
+    pub credential: Credential,
+    /// Hash that changes when that credential is revoked.
+    pub credential_mark: [u8; 16],
+    /// Name that the client has chosen for itself.
+    pub device: String,
+    /// Where notifications go. Never logged: it identifies a device.
+    pub url: String,
+    /// The client's public key and authentication secret (RFC 8291), if notifications are encrypted.
+    pub keys: Option<(Vec<u8>, [u8; 16])>,
+    /// Random code that was sent to the URL.
+    pub verification_code: String,
+    /// Whether the client has returned that code.
+    pub is_verified: bool,
+    /// When it ends, by the wall clock.
+    pub expires: Timestamp,
+    /// Types of objects that the client wants; `None`: all.
+    pub types: Option<Vec<String>>,
+    /// Hashes of the states that the client was last notified of.
+    pub notified: Vec<u64>,
+}
+
+/// The push subscriptions of an account. Stored: new fields go to the end.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PushSubscriptions {
+    /// Oldest first.
+    pub list: Vec<PushSubscription>,
+    /// When the last ones were created, by the wall clock, for a rate limit.
+    pub created: Vec<Timestamp>,
+}
+
+impl Record for PushSubscriptions {
+    const VERSION: u8 = 1;
+}
+
+fn key(kind: u8) -> KeyWriter {
+    KeyWriter::new(subspace::PUSH).u8(kind)
+}
+
+fn index_key(account: AccountId) -> Bytes {
+    key(INDEX).u64(account.0).finish()
+}
+
+impl MailStore {
+    /// Returns the subscriptions of an account, also expired ones. `NotFound` if the account is deleted.
+    pub async fn push_subscriptions(&self, account: AccountId) -> Result<PushSubscriptions> {
+        read_subscriptions(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Changes the subscriptions of an account. `change` may run again on its own result. `NotFound` if the account is
+    /// deleted.
+    pub async fn change_push_subscriptions<T: Send>(
+        &self,
+        account: AccountId,
+        change: impl Fn(&mut PushSubscriptions) -> T + Send + Sync,
+    ) -> Result<T> {
+        let write = async |tx: &mut Transaction| {
+            let before = read_subscriptions(tx, account).await?;
+            let mut after = before.clone();
+            let result = change(&mut after);
+            if after != before {
+                tx.set(keys::push_subscriptions(account), after.encode());
+                set_indexed(tx, account, !after.list.is_empty()).await?;
+            }
+            Ok(result)
+        };
+        self.inner.db.run_idempotent(write).await
+    }
+
+    /// Removes a deleted account from the index. Earlier releases delete accounts without that.
+    pub async fn forget_push_account(&self, account: AccountId) -> Result<()> {
+        self.inner.db.run_idempotent(async |tx| set_indexed(tx, account, false).await).await
+    }
+
+    /// Returns up to `limit` accounts with subscriptions, in ascending order after the given one.
+    pub async fn push_accounts(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<AccountId>> {
+        let mut range = KeyRange::prefix(&key(INDEX).finish());
+        if let Some(after) = after {
+            range.begin = KeyRange::key(&index_key(after)).end;
+        }
+        let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+        let pairs = self.inner.db.begin().range(range, options).collect().await?;
+        let read = |(key, _): &(Bytes, Bytes)| {
+            let mut reader = KeyReader::new(key, subspace::PUSH)?;
+            reader.u8()?;
+            reader.u64().map(AccountId)
+        };
+        pairs.iter().map(read).collect()
+    }
+
+    /// Returns a value that changes with the result of [`Self::push_accounts`], and a watch of it.
+    pub async fn watch_push_accounts(&self) -> Result<(Option<Bytes>, Watch)> {
+        let (mut tx, key) = (self.inner.db.begin(), key(REVISION).finish());
+        Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
+    }
+
+    /// Returns a future that completes when the account's subscriptions, its number of messages, the names of its
+    /// mailboxes or anything in INBOX have changed, or may have. Takes four watches.
+    pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
+        let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
+        let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());
+        for key in [
+            keys::push_subscriptions(account),
+            keys::usage_messages(account),
+            keys::names_revision(account),
+            keys::counters(inbox),
+        ] {
+            watches.push(tx.watch(&key).await?);
+        }
+        Ok(Box::pin(async move { select_all(watches).await.0 }))
+    }
+
+    /// Returns the lease of the node that sends notifications.
+    pub fn push_lease(&self) -> Lease {
+        Lease::new(self.inner.db.clone(), key(LEASE).finish(), None, self.inner.config.single_node)
+    }
+}
+
+async fn read_subscriptions(tx: &mut Transaction, account: AccountId) -> Result<PushSubscriptions> {
+    read_account(tx, account).await?;
+    let value = tx.get(&keys::push_subscriptions(account)).await?;
+    value.map_or_else(|| Ok(PushSubscriptions::default()), |value| PushSubscriptions::decode(&value))
+}
+
+/// Adds an account to the index, or removes it.
+pub(super) async fn set_indexed(tx: &mut Transaction, account: AccountId, is_indexed: bool) -> Result<()> {
+    if tx.get(&index_key(account)).await?.is_some() != is_indexed {
+        match is_indexed {
+            true => tx.set(index_key(account), Bytes::new()),
+            false => tx.clear(index_key(account)),
+        }
+        tx.add(key(REVISION).finish(), 1);
+    }
+    Ok(())
+}
