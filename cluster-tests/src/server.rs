@@ -341,6 +341,10 @@ impl TestServer {
         if options.binary.is_none() {
             text += &format!("[managesieve]\n{}", listen("listen", Service::ManageSieve));
             text += &format!("[monitoring]\n{}", listen("listen", Service::Monitoring));
+            // The daily checks would disturb tests that run at 02:00, or that set the clock.
+            if !options.settings.contains("[doctor]") {
+                text += "[doctor]\ndaily = false\n";
+            }
         }
         // Tests must not query real name servers: the default address does not answer.
         let name_server = options.name_server.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, 9).into());

@@ -7,6 +7,7 @@ pub mod certificates;
 pub mod cluster;
 pub mod counters;
 pub mod directory;
+pub mod doctor;
 pub mod durable_fs;
 mod error;
 #[cfg(any(test, fuzzing))]

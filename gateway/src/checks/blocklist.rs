@@ -85,8 +85,10 @@ struct ListState {
 
 /// What a list answers about an address.
 #[derive(Debug, PartialEq, Eq)]
-enum ListAnswer {
-    Listed,
+pub enum ListAnswer {
+    /// It has the address, and answers with these codes.
+    Listed(Vec<IpAddr>),
+    /// It does not have the address.
     NotListed,
     /// An answer that is not configured.
     Invalid(IpAddr),
@@ -122,8 +124,8 @@ impl Blocklist {
         if !is_working {
             return false;
         }
-        match self.ask(resolver, client).await {
-            ListAnswer::Listed => true,
+        match self.config.ask(resolver, client).await {
+            ListAnswer::Listed(_) => true,
             ListAnswer::NotListed | ListAnswer::Unknown => false,
             ListAnswer::Invalid(answer) => {
                 self.set_working(false, &format!("unexpected answer {answer}"));
@@ -132,13 +134,10 @@ impl Blocklist {
         }
     }
 
-    /// Tests with the addresses of RFC 5782 §5: a list whose domain has expired may list everything.
     async fn test(&self, resolver: &Resolver) -> bool {
-        let address = |last| IpAddr::from([127, 0, 0, last]);
-        let (listed, other) = tokio::join!(self.ask(resolver, address(2)), self.ask(resolver, address(1)));
-        let is_working = listed == ListAnswer::Listed && other == ListAnswer::NotListed;
-        self.set_working(is_working, &format!("127.0.0.2 is {listed:?}, 127.0.0.1 is {other:?}"));
-        is_working
+        let failure = self.config.test(resolver).await.err();
+        self.set_working(failure.is_none(), failure.as_deref().unwrap_or_default());
+        failure.is_none()
     }
 
     fn set_working(&self, is_working: bool, reason: &str) {
@@ -153,15 +152,28 @@ impl Blocklist {
             _ => {}
         }
     }
+}
 
-    async fn ask(&self, resolver: &Resolver, client: IpAddr) -> ListAnswer {
-        let name = format!("{}.{}", reversed(client), self.config.zone);
+impl BlocklistConfig {
+    /// Tests with the addresses of RFC 5782 §5: a list whose domain has expired may list everything. Returns the answers if
+    /// they are wrong.
+    pub async fn test(&self, resolver: &Resolver) -> Result<(), String> {
+        let address = |last| IpAddr::from([127, 0, 0, last]);
+        match tokio::join!(self.ask(resolver, address(2)), self.ask(resolver, address(1))) {
+            (ListAnswer::Listed(_), ListAnswer::NotListed) => Ok(()),
+            (listed, other) => Err(format!("127.0.0.2 is {listed:?}, 127.0.0.1 is {other:?}")),
+        }
+    }
+
+    /// Looks up an address.
+    pub async fn ask(&self, resolver: &Resolver, client: IpAddr) -> ListAnswer {
+        let name = format!("{}.{}", reversed(client), self.zone);
         let Ok(answers) = resolver.host_addresses(&name, false).await else { return ListAnswer::Unknown };
-        let is_listed = |answer: &IpAddr| self.config.listed.iter().any(|range| range.contains(*answer));
-        match answers.iter().find(|answer| !is_listed(answer)) {
-            Some(invalid) => ListAnswer::Invalid(*invalid),
+        let is_listed = |answer: &IpAddr| self.listed.iter().any(|range| range.contains(*answer));
+        match answers.iter().copied().find(|answer| !is_listed(answer)) {
+            Some(invalid) => ListAnswer::Invalid(invalid),
             None if answers.is_empty() => ListAnswer::NotListed,
-            None => ListAnswer::Listed,
+            None => ListAnswer::Listed(answers),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! DNS lookups: the mail hosts of a domain in their order, and records for the checks of incoming mail.
-//! Dynamic updates of TXT records, for challenges of a certificate authority.
+//! Dynamic updates, for challenges of a certificate authority and for the records of mail domains.
 
 mod mx;
 mod name_servers;
@@ -10,6 +10,7 @@ mod silence_breaker;
 mod tsig_key;
 mod update;
 mod validated_cache;
+mod zone_editor;
 
 #[cfg(test)]
 pub(crate) mod test_names;
@@ -25,3 +26,4 @@ pub use resolver::{DnsConfig, DnsError, MailHost, MailHosts, Resolver};
 pub use tsig_key::{TsigKey, TsigKeyError};
 pub use update::{DnsUpdater, UpdateError};
 pub use validated_cache::ValidatedAnswer;
+pub use zone_editor::{PublishedSet, RecordKind, SetChange, ZoneContent, ZoneEditor};

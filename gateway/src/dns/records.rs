@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use hickory_resolver::proto::rr::rdata::TLSA;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 
 use super::Resolver;
@@ -45,6 +46,15 @@ impl Resolver {
             _ => None,
         };
         self.records(name, RecordType::SRV, host).await
+    }
+
+    /// Returns the TLSA records of a name, without their validation status.
+    pub(crate) async fn tlsa(&self, name: &str) -> Records<TLSA> {
+        let record = |data: &RData| match data {
+            RData::TLSA(record) => Some(record.clone()),
+            _ => None,
+        };
+        self.records(name, RecordType::TLSA, record).await
     }
 
     /// Returns the addresses of a name: IPv4 for A, IPv6 for AAAA.

@@ -50,6 +50,9 @@ pub enum UpdateError {
     /// The name or value is not valid.
     #[error("invalid record: {0}")]
     Record(String),
+    /// Somebody else has changed the records since they were read.
+    #[error("the zone has changed since it was read, so that nothing was published: try again")]
+    Outdated,
 }
 
 impl DnsUpdater {
@@ -80,15 +83,21 @@ impl DnsUpdater {
         Ok((records, zone))
     }
 
-    /// Asks the server for the zone that contains the name: it answers with the SOA record of the zone.
-    async fn zone(&self, name: &Name) -> Result<Name, UpdateError> {
+    /// Sends a query, and returns its answer unless that is an error.
+    pub(super) async fn query(&self, name: &Name, kind: RecordType) -> Result<Message, UpdateError> {
         let mut question = Message::query();
-        question.add_query(Query::query(name.clone(), RecordType::SOA));
+        question.add_query(Query::query(name.clone(), kind));
         let octets = self.exchange(&question).await?;
         let answer = self.read(&octets)?;
         if !matches!(answer.response_code, ResponseCode::NoError | ResponseCode::NXDomain) {
             return Err(self.refused(format!("a query for {name}"), answer.response_code));
         }
+        Ok(answer)
+    }
+
+    /// Asks the server for the zone that contains the name: it answers with the SOA record of the zone.
+    pub(super) async fn zone(&self, name: &Name) -> Result<Name, UpdateError> {
+        let answer = self.query(name, RecordType::SOA).await?;
         let soa = answer
             .answers
             .iter()
@@ -97,7 +106,8 @@ impl DnsUpdater {
         soa.map(|record| record.name.clone()).ok_or_else(|| UpdateError::NoZone(self.server, name.clone()))
     }
 
-    async fn update(&self, mut update: Message, name: &str) -> Result<(), UpdateError> {
+    /// Signs and sends an update. `name` is for errors.
+    pub(super) async fn update(&self, mut update: Message, name: &str) -> Result<(), UpdateError> {
         let invalid = |error: String| UpdateError::Answer(self.server, error);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let verifier = update.finalize(&self.key.0, now).map_err(|error| invalid(error.to_string()))?;

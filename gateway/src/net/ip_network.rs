@@ -24,6 +24,15 @@ impl Network {
         let address = address.to_canonical();
         address.is_ipv4() == self.address.is_ipv4() && prefix_of(address, self.prefix_bits) == self.address
     }
+
+    /// Returns its addresses, from the lowest.
+    pub fn addresses(self) -> impl Iterator<Item = IpAddr> {
+        let next = |address: &IpAddr| match address {
+            IpAddr::V4(address) => Some(IpAddr::V4(address.to_bits().checked_add(1)?.into())),
+            IpAddr::V6(address) => Some(IpAddr::V6(address.to_bits().checked_add(1)?.into())),
+        };
+        std::iter::successors(Some(self.address), next).take_while(move |address| self.contains(*address))
+    }
 }
 
 impl FromStr for Network {

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use hickory_resolver::proto::rr::rdata::TLSA;
-use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector};
 use hickory_resolver::proto::rr::{RData, RecordType};
 use rustls_pki_types::ServerName;
 use sterna_storage::types::DomainName;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::dane_verifier::DaneVerifier;
+use super::dane_verifier::{DaneVerifier, is_usable};
 use super::route::{Destination, MailRoute, RouteHost};
 use super::route_config::TlsPolicy;
 use super::route_rules::{RouteRule, TlsRequirement};
@@ -166,11 +165,6 @@ impl DaneRoutes {
         };
         // The certificate may have the name of the host or of the domain (RFC 7672 §3.2.2).
         let names = [base.as_str(), domain.as_str()].map(|name| ServerName::try_from(name.to_owned()).ok());
-        let is_usable = |record: &TLSA| {
-            matches!(record.cert_usage, CertUsage::DaneTa | CertUsage::DaneEe)
-                && matches!(record.selector, Selector::Full | Selector::Spki)
-                && matches!(record.matching, Matching::Raw | Matching::Sha256 | Matching::Sha512)
-        };
         let usable: Vec<TLSA> = records.into_iter().filter(is_usable).collect();
         let failed = |_| LookupError { name: host.name.clone() };
         let (tls, requirement) = match usable.is_empty() {

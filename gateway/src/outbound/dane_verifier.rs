@@ -49,6 +49,13 @@ impl DaneVerifier {
     }
 }
 
+/// Returns whether SMTP clients can use the record (RFC 7672 §3.1).
+pub(super) fn is_usable(record: &TLSA) -> bool {
+    matches!(record.cert_usage, CertUsage::DaneTa | CertUsage::DaneEe)
+        && matches!(record.selector, Selector::Full | Selector::Spki)
+        && matches!(record.matching, Matching::Raw | Matching::Sha256 | Matching::Sha512)
+}
+
 /// Returns whether a certificate is the one that the record describes.
 fn matches(record: &TLSA, certificate: &CertificateDer<'_>) -> bool {
     let selected = match record.selector {

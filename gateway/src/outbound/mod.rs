@@ -3,7 +3,8 @@
 //!
 //! Reading order: [`Outbound`], [`DeliveryRequest`] and [`DeliveryResult`], `delivery` (one attempt for one
 //! destination, with `attempt_results` and `server_transaction`), `route` (its hosts, by `route_rules`), `connector` with what is known about hosts, `connection` (one
-//! SMTP connection), the stream beneath it (plaintext or TLS), `provider` (limits of large receivers). `strict_sender` only tries a connection.
+//! SMTP connection), the stream beneath it (plaintext or TLS), `provider` (limits of large receivers). `strict_sender` only tries a connection,
+//! `own_tlsa` compares this installation's TLSA records with its certificate.
 
 mod attempt_results;
 mod concurrency;
@@ -17,6 +18,7 @@ mod dane_verifier;
 mod delivery;
 mod host_status;
 mod observation;
+mod own_tlsa;
 mod provider;
 mod relay_login;
 mod reply_rules;
@@ -39,6 +41,7 @@ pub(crate) mod tls;
 
 pub use config::OutboundConfig;
 pub use content::Content;
+pub use own_tlsa::{TlsaComparison, compare_tlsa};
 pub use reply_rules::{ReplyAction, ReplyRule};
 pub use request::{ClaimCheck, DeliveryRequest, DeliveryResult, RecipientResult};
 pub use route::{Destination, MailRoute, RouteHost, Router};

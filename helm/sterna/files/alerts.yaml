@@ -112,6 +112,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "There has been no good backup for a day"
+      - alert: SternaDoctorFindings
+        expr: max by (job) (sterna_doctor_alerts) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The daily checks have {{ $value }} findings that last: see `sterna doctor --last`"
       - alert: SternaAccountSendsSpam
         expr: sum by (job) (increase(sterna_spam_suspensions_total[2h])) > 0
         labels: {severity: critical}

@@ -49,8 +49,8 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
     let session = ApiCommands { client: Client::new(place, &config)?, output };
     match command {
         Command::Cluster(command) => session.cluster(command).await,
-        Command::Doctor { domains } => session.doctor(&config, domains).await,
-        Command::Domain(command) => session.domain(command).await,
+        Command::Doctor(given) => session.doctor(&config, given).await,
+        Command::Domain(command) => session.domain(&config, command).await,
         Command::Account(command) => session.account(command).await,
         Command::Alias(command) => session.alias(command).await,
         Command::Group(command) => session.group(command).await,

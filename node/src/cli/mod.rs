@@ -25,6 +25,7 @@ mod output;
 mod password;
 mod progress_bar;
 mod rejected_lines;
+mod zone_plan;
 
 pub use args::{Cli, Command, GlobalOptions};
 pub use data_owner::assume_owner;

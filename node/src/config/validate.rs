@@ -63,6 +63,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
     let connections = 1..=1_000_000;
     vec![
         ("server.shutdown_grace_seconds", config.server.shutdown_grace_seconds, 0..=3600),
+        ("doctor.hour", config.doctor.hour.into(), 0..=23),
         ("server.closing_delay_seconds", config.server.closing_delay_seconds, 0..=3600),
         ("smtp.message_octets", smtp.message_octets, 64 * KIB..=GIB),
         // RFC 5321 §4.5.3.1.8 requires at least 100.

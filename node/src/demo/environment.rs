@@ -150,6 +150,7 @@ impl DemoServer {
             listen("submissions", ports.submissions),
             "[imap]\n".to_owned() + &listen("imap", ports.imap) + &listen("imaps", ports.imaps),
             "[pop3]\n".to_owned() + &listen("pop3", ports.pop3) + &listen("pop3s", ports.pop3s),
+            "[doctor]\ndaily = false\n".to_owned(),
             "[managesieve]\nlisten = []\n".to_owned(),
             "[http]\n".to_owned() + &listen("listen", ports.http),
         ]

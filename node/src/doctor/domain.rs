@@ -1,5 +1,7 @@
 //! Compares the records of a domain with those that `sterna domain dns` prints.
 
+use std::net::Ipv4Addr;
+
 use futures::future::join_all;
 use sterna_gateway::checks::spf::{self, SpfRequest, SpfResult};
 use sterna_gateway::dns::Resolver;
@@ -11,7 +13,7 @@ use crate::http::types::{DnsRecord, RelayTarget};
 
 /// Checks the zone of `domain`. `wanted` are the records that it needs. `relay_to` is the server with its mailboxes;
 /// `None`: they are here.
-pub async fn check_domain(
+pub(super) async fn check_domain(
     resolver: &Resolver,
     domain: &str,
     wanted: &[DnsRecord],
@@ -58,7 +60,8 @@ async fn check_exchanges(resolver: &Resolver, domain: &str, hosts: &[String]) ->
         Ok(found) => found,
         Err(error) => return unknown(domain, "MX", &error),
     };
-    judge_exchanges(domain, hosts, &found)
+    let wanted = hosts.iter().map(|host| format!("wanted {host}"));
+    judge_exchanges(domain, hosts, &found).with_values(wanted.chain(found))
 }
 
 fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding {
@@ -86,16 +89,25 @@ fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding 
     }
 }
 
+/// An address that no SPF record allows (RFC 5737), so that all its terms are evaluated.
+const FOREIGN_SENDER: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 0);
+
+const INVALID_SPF: &str = "the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)";
+
 /// Checks by SPF whether the mail hosts may send mail of the domain, whatever the record looks like.
 async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]) -> Finding {
     let domain = wanted.name.as_str();
-    let finding = |state, text: String| Finding::new(domain, "SPF", state, text);
     let cure = publish(wanted);
-    let records = match resolver.txt(domain).await {
-        Ok(texts) => texts.iter().filter(|text| is_version(text, b"v=spf1")).count(),
+    let mut records = match resolver.txt(domain).await {
+        Ok(texts) => texts,
         Err(error) => return unknown(domain, "SPF", &error),
     };
-    match records {
+    records.retain(|text| is_version(text, b"v=spf1"));
+    let finding = |state, text: String| {
+        let values = records.iter().map(Vec::as_slice).chain([text.as_bytes()]);
+        Finding::new(domain, "SPF", state, &text).with_values(values)
+    };
+    match records.len() {
         0 => {
             return finding(State::Problem, "there is no record: others may refuse your mail".into())
                 .with_cure(cure);
@@ -108,7 +120,11 @@ async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]
     }
     let mut allowed = Vec::new();
     for host in hosts {
-        for address in addresses(resolver, host).await.unwrap_or_default() {
+        let found = match addresses(resolver, host).await {
+            Ok(found) => found,
+            Err(error) => return unknown(domain, "SPF", &error),
+        };
+        for address in found {
             let request = SpfRequest { client: address, helo_name: host, domain, local_part: "postmaster" };
             match spf::check_host(resolver, request).await {
                 SpfResult::Pass => allowed.push(address.to_string()),
@@ -116,7 +132,7 @@ async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]
                     return finding(State::Unknown, "a name server did not answer".into());
                 }
                 SpfResult::PermError => {
-                    return finding(State::Problem, "the record is not valid".into()).with_cure(cure);
+                    return finding(State::Problem, INVALID_SPF.into()).with_cure(cure);
                 }
                 _ => {
                     let text = format!("the record does not allow {address}, the address of {host}");
@@ -124,6 +140,13 @@ async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]
                 }
             }
         }
+    }
+    let request =
+        SpfRequest { client: FOREIGN_SENDER.into(), helo_name: domain, domain, local_part: "postmaster" };
+    match spf::check_host(resolver, request).await {
+        SpfResult::PermError => return finding(State::Problem, INVALID_SPF.into()).with_cure(cure),
+        SpfResult::TempError => return finding(State::Unknown, "a name server did not answer".into()),
+        _ => {}
     }
     match allowed.is_empty() {
         true => finding(State::Unknown, "the mail hosts have no address to check".into()),
@@ -158,7 +181,8 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Fi
         "TLS reports" => (State::Optional, "you get no reports when TLS to your server fails".into()),
         _ => judge_key(wanted, &found),
     };
-    let finding = Finding::new(domain, &check, state, text);
+    let values = found.iter().map(Vec::as_slice).chain([wanted.value.as_bytes()]);
+    let finding = Finding::new(domain, &check, state, text).with_values(values);
     if state == State::Ok { finding } else { finding.with_cure(publish(wanted)) }
 }
 
@@ -205,24 +229,32 @@ fn p_tag(text: &[u8]) -> Option<String> {
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');
-    let leads_there = match wanted.kind == "SRV" {
-        true => resolver.service_hosts(&wanted.name).await.map(|hosts| match hosts.is_empty() {
-            true => None,
-            false => Some(hosts.iter().any(|host| host == target)),
-        }),
-        false => match tokio::join!(addresses(resolver, &wanted.name), addresses(resolver, target)) {
-            (Ok(found), Ok(_)) if found.is_empty() => Ok(None),
-            (Ok(found), Ok(right)) => Ok(Some(found.iter().any(|address| right.contains(address)))),
-            (Err(error), _) | (_, Err(error)) => Err(error),
-        },
+    // Where the record leads, and whether that is the target.
+    let found = match wanted.kind == "SRV" {
+        true => resolver
+            .service_hosts(&wanted.name)
+            .await
+            .map(|hosts| (hosts.iter().any(|host| host == target), hosts)),
+        false => tokio::try_join!(addresses(resolver, &wanted.name), addresses(resolver, target)).map(
+            |(found, right)| {
+                (
+                    found.iter().any(|address| right.contains(address)),
+                    found.iter().map(ToString::to_string).collect(),
+                )
+            },
+        ),
     };
-    match leads_there {
-        Ok(Some(true)) => Finding::new(domain, &label, State::Ok, target),
-        Ok(Some(false)) => {
+    match found {
+        Ok((true, _)) => Finding::new(domain, &label, State::Ok, target),
+        Ok((false, places)) if !places.is_empty() => {
             let text = format!("leads to another server than {target}: mail programs get its settings");
+            Finding::new(domain, &label, State::Problem, text).with_values(places).with_cure(publish(wanted))
+        }
+        Ok(_) if wanted.required => {
+            let text = "missing: other servers cannot read the MTA-STS policy";
             Finding::new(domain, &label, State::Problem, text).with_cure(publish(wanted))
         }
-        Ok(None) => {
+        Ok(_) => {
             let text = "missing: some mail programs do not find their settings";
             Finding::new(domain, &label, State::Optional, text).with_cure(publish(wanted))
         }
@@ -258,6 +290,7 @@ mod tests {
             kind: "TXT".into(),
             ttl_seconds: 60,
             value: "v=DKIM1; k=rsa; p=AAAABBBB".into(),
+            required: true,
         };
         let texts = |found: &[&str]| found.iter().map(|text| text.as_bytes().to_vec()).collect::<Vec<_>>();
         let judge = |check: &str, found: &[&str]| match check {

@@ -1,10 +1,23 @@
 //! The result of one check.
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use sterna_storage::types::OperationId;
+
+/// Subject of the findings about the server itself.
+pub const SERVER: &str = "server";
+
+/// The check of a host's addresses, on which its other checks depend.
+pub(super) const ADDRESS: &str = "address";
+
+/// The check that takes the place of all others if the records that a domain needs are not known.
+pub const RECORDS: &str = "records";
+
+/// Hexadecimal digits of an id.
+const ID_DIGITS: usize = 12;
 
 /// How a check ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
     /// As it must be.
@@ -27,11 +40,25 @@ impl State {
             Self::Problem => "problem",
         }
     }
+
+    /// Returns the state with this name; `Unknown` for one of a later release.
+    pub fn named(name: &str) -> Self {
+        let known = [Self::Ok, Self::Optional, Self::Problem];
+        known.into_iter().find(|state| state.name() == name).unwrap_or(Self::Unknown)
+    }
+
+    /// Returns whether it causes an alert if it lasts.
+    pub fn needs_attention(self) -> bool {
+        matches!(self, Self::Problem | Self::Unknown)
+    }
 }
 
 /// The result of one check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
+    /// The same for equal results: it changes with the state, and with the value that was found.
+    #[serde(default)]
+    pub id: String,
     /// The domain or host.
     pub subject: String,
     /// What was checked, such as `SPF`.
@@ -42,17 +69,38 @@ pub struct Finding {
     pub text: String,
     /// What to do, or the record to publish; empty if there is nothing to do.
     pub cure: String,
+    /// Whether an administrator has accepted it.
+    #[serde(default)]
+    pub accepted: bool,
 }
 
 impl Finding {
-    /// Creates one without a cure.
+    /// Creates one without a cure. Its value is its text.
     pub fn new(subject: &str, check: &str, state: State, text: impl Into<String>) -> Self {
-        let (subject, check) = (subject.to_owned(), check.to_owned());
-        Self { subject, check, state, text: text.into(), cure: String::new() }
+        let (subject, check, text) = (subject.to_owned(), check.to_owned(), text.into());
+        let value = text.clone();
+        Self { id: String::new(), subject, check, state, text, cure: String::new(), accepted: false }
+            .with_values([value])
     }
 
     /// Adds what to do.
     pub fn with_cure(self, cure: impl Into<String>) -> Self {
         Self { cure: cure.into(), ..self }
+    }
+
+    /// Derives the id from these values, in any order: for texts that lack what was found, or that change while the cause
+    /// does not. All unknown results of a check are equal.
+    pub(super) fn with_values<V: AsRef<[u8]>>(self, values: impl IntoIterator<Item = V>) -> Self {
+        let values: Vec<V> = values.into_iter().filter(|_| self.state != State::Unknown).collect();
+        let mut parts: Vec<&[u8]> = values.iter().map(AsRef::as_ref).collect();
+        parts.sort_unstable();
+        parts.extend([self.subject.as_bytes(), self.check.as_bytes(), self.state.name().as_bytes()]);
+        let id = OperationId::derived(&parts).to_string()[..ID_DIGITS].to_owned();
+        Self { id, ..self }
+    }
+
+    /// Returns whether the text has the form of an id.
+    pub fn is_id(text: &str) -> bool {
+        text.len() == ID_DIGITS && text.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
     }
 }

@@ -1,23 +1,28 @@
-//! Looks at a mail host as other mail servers do: its addresses, their names, and its port.
+//! Looks at a mail host as other mail servers do: its addresses, their names, and its port. Also tries to reach one
+//! of another domain.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use sterna_gateway::dns::Resolver;
+use sterna_storage::types::DomainName;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::net::TcpStream;
 
-use super::finding::{Finding, State};
+use super::finding::{Finding, SERVER, State};
 use super::lookup::{addresses, mail_host_addresses, unknown};
 
 /// Time for connecting and for the greeting. Other servers wait longer, but none should have to.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Mail hosts of another domain that are tried.
+const OUTBOUND_HOSTS: usize = 2;
+
 /// Longest greeting line (RFC 5321 §4.5.3.1.5).
 const GREETING_OCTETS: u64 = 512;
 
 /// Checks a mail host. `port` is 25, except in tests.
-pub async fn check_host(resolver: &Resolver, host: &str, port: u16) -> Vec<Finding> {
+pub(super) async fn check_host(resolver: &Resolver, host: &str, port: u16) -> Vec<Finding> {
     let found = match mail_host_addresses(resolver, host).await {
         Ok(found) => found,
         Err(finding) => return vec![finding],
@@ -40,7 +45,7 @@ async fn check_name(resolver: &Resolver, host: &str, address: IpAddr) -> Finding
         Err(error) => return unknown(host, &check, &error),
     };
     let problem = |text: String| Finding::new(host, &check, State::Problem, text).with_cure(cure.clone());
-    let Some(first) = names.first() else {
+    let Some(first) = names.iter().min() else {
         return problem("the address has no name: large receivers refuse your mail".into());
     };
     for name in &names {
@@ -51,6 +56,34 @@ async fn check_name(resolver: &Resolver, host: &str, address: IpAddr) -> Finding
         }
     }
     problem(format!("its name {first} does not lead back to it: large receivers refuse your mail"))
+}
+
+/// Checks that this machine can connect to a mail host of another domain: many providers block port 25.
+pub(super) async fn check_outbound(resolver: &Resolver, domain: Option<&DomainName>, port: u16) -> Finding {
+    let finding = |state, text: String| Finding::new(SERVER, "outgoing mail", state, text);
+    let Some(domain) = domain else {
+        return finding(State::Optional, "not checked".into()).with_cure("set doctor.outbound_domain");
+    };
+    let mut reasons = Vec::new();
+    for host in resolver.mx_hosts(domain.as_str()).await.unwrap_or_default().into_iter().take(OUTBOUND_HOSTS)
+    {
+        let found = addresses(resolver, &host).await.unwrap_or_default();
+        let Some(address) = found.into_iter().find(|address| resolver.is_usable(*address)) else { continue };
+        match check_greeting(&host, (address, port).into()).await {
+            Finding { state: State::Ok, .. } => {
+                return finding(State::Ok, format!("{host} answers at port {port}"));
+            }
+            failure => reasons.push(failure),
+        }
+    }
+    match reasons.pop() {
+        Some(Finding { subject, state, text, .. }) => {
+            finding(state, format!("{subject}: {text}: mail stays in the queue"))
+                .with_values([domain.as_str()])
+                .with_cure(format!("ask the provider to open port {port}, or use a relay host"))
+        }
+        None => finding(State::Unknown, format!("no mail host of {domain} was found")),
+    }
 }
 
 pub(super) async fn check_greeting(host: &str, at: SocketAddr) -> Finding {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use sterna_gateway::dns::{LookupError, Resolver};
 
-use super::finding::{Finding, State};
+use super::finding::{ADDRESS, Finding, State};
 use crate::http::types::DnsRecord;
 
 /// Returns the names of the mail hosts in these MX records, in their order.
@@ -20,10 +20,9 @@ pub(super) fn unknown(domain: &str, check: &str, error: &LookupError) -> Finding
 
 /// Returns the addresses of a mail host, or the finding that there are none.
 pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, Finding> {
-    let found = addresses(resolver, host).await.map_err(|error| unknown(host, "address", &error))?;
+    let found = addresses(resolver, host).await.map_err(|error| unknown(host, ADDRESS, &error))?;
     if found.is_empty() {
-        let finding =
-            Finding::new(host, "address", State::Problem, "the name has no address: no mail arrives");
+        let finding = Finding::new(host, ADDRESS, State::Problem, "the name has no address: no mail arrives");
         return Err(finding.with_cure(format!("publish an A record for {host}, and AAAA if it has IPv6")));
     }
     Ok(found)
@@ -32,5 +31,8 @@ pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Resu
 /// Returns the addresses of a host.
 pub(super) async fn addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, LookupError> {
     let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
-    Ok([v4?, v6?].concat())
+    let mut found = [v4?, v6?].concat();
+    // Name servers rotate records, and equal results must give equal findings.
+    found.sort_unstable();
+    Ok(found)
 }

@@ -1,8 +1,9 @@
 //! Looks at what the server says of itself: old messages in the queue, nodes and storage that are away.
 
+use sterna_storage::cluster::Node;
 use sterna_storage::types::Timestamp;
 
-use super::finding::{Finding, State};
+use super::finding::{Finding, SERVER, State};
 use crate::http::types::{BodiesView, ClusterView, CountsView};
 
 /// A message that waits longer than this is worth a look.
@@ -10,13 +11,15 @@ const OLD_MESSAGE_HOURS: i64 = 4;
 
 /// Judges the state of the queue, the body storage and the cluster; a single server has none.
 pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&ClusterView>) -> Vec<Finding> {
-    let finding = |check: &str, state, text: String| Finding::new("server", check, state, text);
+    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
     let waiting = |oldest: Timestamp| (Timestamp::now().as_millis() - oldest.as_millis()) / 3_600_000;
     let hours = counts.oldest.map_or(0, waiting);
     let queue = match hours >= OLD_MESSAGE_HOURS {
         true => {
             let text = format!("a message has waited for {hours} hours");
-            finding("queue", State::Problem, text).with_cure("`sterna queue list` shows the reasons")
+            finding("queue", State::Problem, text)
+                .with_values(["old"])
+                .with_cure("`sterna queue list` shows the reasons")
         }
         false => finding("queue", State::Ok, format!("{} messages", counts.entries)),
     };
@@ -29,10 +32,43 @@ pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&C
         }
         false => finding("bodies", State::Ok, store.clone()),
     };
-    let nodes = cluster.into_iter().flat_map(|cluster| &cluster.nodes);
-    let silent = nodes.filter(|node| node.answers == Some(false)).map(|node| {
+    [queue, storage].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
+}
+
+fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
+    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
+    let silent = cluster.nodes.iter().filter(|node| node.answers == Some(false)).map(|node| {
         let text = format!("node {} at {} cannot be reached", node.id, node.address);
         finding("cluster", State::Problem, text).with_cure("start it, or replace it: see docs/cluster.md")
     });
-    [queue, storage].into_iter().chain(silent).collect()
+    let mut findings: Vec<Finding> = silent.collect();
+    if findings.is_empty() {
+        findings.push(finding("cluster", State::Ok, "all nodes answer".into()));
+    }
+    let leaderless = cluster.groups.iter().find(|group| !group.voters.is_empty() && group.leader.is_none());
+    findings.push(match leaderless {
+        Some(group) => finding(
+            "quorum",
+            State::Problem,
+            format!("the group {} has no leader: it stores nothing", group.name),
+        )
+        .with_cure("start a majority of its voters: `sterna cluster status` lists them"),
+        None => finding("quorum", State::Ok, "each group has a leader".into()),
+    });
+    findings
+}
+
+/// Compares the data formats that the releases of the nodes read.
+pub fn check_versions(nodes: &[Node]) -> Finding {
+    let members = || nodes.iter().filter(|node| node.removed.is_none());
+    let newest = members().map(|node| node.data_format).max();
+    let older = members().filter(|node| Some(node.data_format) < newest);
+    let older: Vec<String> = older.map(|node| node.id.0.to_string()).collect();
+    if older.is_empty() {
+        return Finding::new(SERVER, "versions", State::Ok, "all nodes read the same data format");
+    }
+    let text =
+        format!("nodes with an older release: {}; features that need new data are off", older.join(", "));
+    Finding::new(SERVER, "versions", State::Problem, text)
+        .with_cure("finish the upgrade: see docs/cluster.md")
 }

@@ -1,12 +1,15 @@
-//! Looks at a mail host like a sender that requires TLS: STARTTLS, the certificate and its name.
+//! Looks at a mail host like a sender that requires TLS: STARTTLS, the certificate and its name, and TLSA records.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
+use rustls::sign::CertifiedKey;
 use sterna_gateway::dns::Resolver;
-use sterna_gateway::outbound::StrictSender;
+use sterna_gateway::net::is_valid_for;
+use sterna_gateway::outbound::{StrictSender, TlsaComparison, compare_tlsa};
 
-use super::finding::{Finding, State};
-use super::lookup::mail_host_addresses;
+use super::finding::{Finding, SERVER, State};
+use super::lookup::{mail_host_addresses, unknown};
 
 /// Connects to each address of a mail host. `port` is 25, except in tests.
 pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &StrictSender) -> Vec<Finding> {
@@ -26,4 +29,29 @@ pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &Stri
         });
     }
     findings
+}
+
+/// Compares the TLSA records for port 25 of one of the server's names with the certificate that it presents for that name.
+/// `None` if there are no such records.
+pub(super) async fn check_tlsa(
+    resolver: &Resolver,
+    host: &str,
+    loaded: &[Arc<CertifiedKey>],
+) -> Option<Finding> {
+    let key = loaded.iter().find(|key| is_valid_for(key, host)).or(loaded.first())?;
+    let check = format!("TLSA of {host}");
+    let TlsaComparison { published, is_match, proposed } =
+        match compare_tlsa(resolver, (host, 25), &key.cert).await {
+            Ok(comparison) => comparison?,
+            Err(error) => return Some(unknown(SERVER, &check, &error)),
+        };
+    Some(match is_match {
+        true => Finding::new(SERVER, &check, State::Ok, "a record matches the certificate"),
+        false => {
+            let text = "no record matches the certificate: senders with DANE cannot deliver";
+            Finding::new(SERVER, &check, State::Problem, text)
+                .with_values(published)
+                .with_cure(format!("publish _25._tcp.{host}. TLSA {proposed}"))
+        }
+    })
 }

@@ -9,7 +9,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use super::stores::MeasuredNode;
 use super::{backup, cluster, process, queue, stores};
 use crate::server::readiness::Readiness;
-use crate::{backups, limits};
+use crate::{backups, doctor, limits};
 
 /// Renders the metrics of this process. Cheap to clone.
 #[derive(Clone)]
@@ -70,4 +70,5 @@ pub fn describe() {
     cluster::describe();
     backup::describe();
     backups::describe_metrics();
+    doctor::describe_metrics();
 }

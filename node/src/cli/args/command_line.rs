@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
-use sterna_storage::types::{Address, DomainName};
+use sterna_storage::types::Address;
 
 use super::account::AccountCommand;
 use super::alias::AliasCommand;
@@ -12,6 +12,7 @@ use super::audit::AuditArgs;
 use super::backup::BackupCommand;
 use super::bodies::BodiesCommand;
 use super::cluster::ClusterCommand;
+use super::doctor::DoctorArgs;
 use super::domain::DomainCommand;
 use super::group::GroupCommand;
 use super::import::ImportCommand;
@@ -78,10 +79,7 @@ pub enum Command {
     /// Validate the configuration, its certificates and its other files
     Check(CheckArgs),
     /// Check the DNS records of domains and how other mail servers see this one, and say what to do
-    Doctor {
-        /// Domains to check; all by default
-        domains: Vec<DomainName>,
-    },
+    Doctor(DoctorArgs),
     /// Manage domains
     #[command(subcommand)]
     Domain(DomainCommand),

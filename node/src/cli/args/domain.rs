@@ -1,5 +1,6 @@
 //! Arguments of `sterna domain`.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -59,6 +60,8 @@ pub enum DomainCommand {
         /// Domain name
         name: DomainName,
     },
+    /// Publish the DNS records at a name server (RFC 2136), after showing what changes
+    Publish(PublishArgs),
     /// List the recipients of a domain that relays its mail
     Recipients {
         /// Domain name
@@ -107,6 +110,30 @@ pub enum DomainCommand {
         /// DKIM selector: the label below _domainkey
         selector: String,
     },
+}
+
+/// `sterna domain publish`
+#[derive(Debug, Args)]
+pub struct PublishArgs {
+    /// Domain name
+    pub name: DomainName,
+    /// IP address of the zone's primary name server, with a port unless it is 53. Default: acme.dns.server
+    #[arg(long, value_name = "ADDRESS", requires = "key_file", value_parser = name_server)]
+    pub name_server: Option<SocketAddr>,
+    /// File with the TSIG key, as tsig-keygen or keymgr -t prints it. Default: acme.dns.key_file
+    #[arg(long, value_name = "FILE", requires = "name_server")]
+    pub key_file: Option<PathBuf>,
+    /// Change the zone without asking
+    #[arg(long)]
+    pub yes: bool,
+    /// Only show what would change
+    #[arg(long, conflicts_with = "yes")]
+    pub dry_run: bool,
+}
+
+fn name_server(text: &str) -> Result<SocketAddr, String> {
+    let parsed = text.parse().or_else(|_| text.parse::<IpAddr>().map(|address| SocketAddr::new(address, 53)));
+    parsed.map_err(|_| "an IP address, as in 192.0.2.53 or [2001:db8::53]:5353".to_owned())
 }
 
 /// `sterna domain set`

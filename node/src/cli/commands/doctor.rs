@@ -1,27 +1,69 @@
 //! `sterna doctor`
 
+use std::collections::HashSet;
+
+use anyhow::Context as _;
 use futures::stream::{self, StreamExt as _};
+use hyper::Method;
 use serde::Deserialize as _;
-use serde_json::json;
-use sterna_gateway::dns::Resolver;
+use serde_json::{Value, json};
 use sterna_storage::types::{DomainName, Timestamp};
 
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::DoctorArgs;
+use crate::cli::failure::Refusal;
 use crate::cli::file_checks;
+use crate::cli::output::{Column, cell, format_value};
 use crate::config::Config;
-use crate::doctor::{Finding, State, check_domain, check_host, check_server, mail_hosts};
-use crate::http::types::{BodiesView, ClusterView, CountsView, DnsRecord, RelayTarget};
+use crate::doctor::{CheckSettings, Checker, Finding, SERVER, State, mail_hosts};
+use crate::http::types::{AcceptanceView, DnsRecord, RelayTarget};
 use crate::limits::DOCTOR_PARALLEL;
 
+const ACCEPTED: &str = "/checks/accepted";
+
+const ACCEPTED_COLUMNS: &[Column] = &[
+    ("ID", |item| cell(item, "id")),
+    ("SUBJECT", |item| cell(item, "subject")),
+    ("CHECK", |item| cell(item, "check")),
+    ("NOTE", |item| cell(item, "note")),
+];
+
 impl ApiCommands {
-    /// Checks these domains, or all, with their mail hosts and this server. Fails if there are problems.
-    pub(in crate::cli) async fn doctor(&self, config: &Config, names: Vec<DomainName>) -> anyhow::Result<()> {
+    pub(in crate::cli) async fn doctor(&self, config: &Config, given: DoctorArgs) -> anyhow::Result<()> {
+        let DoctorArgs { domains, last, store, accept, note, accepted, reopen } = given;
+        if let Some(id) = accept {
+            return self.accept(config, &domains, &id, note.unwrap_or_default()).await;
+        }
+        if let Some(id) = reopen {
+            let result = self.client.delete(&format!("{ACCEPTED}/{}", percent_encode(&id))).await?;
+            return self.changed(&format!("The finding {id} counts again."), &result);
+        }
+        if accepted {
+            return Ok(self.output.table(&self.client.list_all(ACCEPTED).await?, ACCEPTED_COLUMNS)?);
+        }
+        if store {
+            self.client
+                .stream_progress(Method::POST, "/checks/runs", &self.output, "domains checked")
+                .await?;
+        }
+        if last || store {
+            return self.show_last(&domains).await;
+        }
+        let findings = self.check_now(config, &domains).await?;
+        if self.output.json {
+            self.output.value(&json!(findings))?;
+        }
+        self.say_lines(&findings, true)
+    }
+
+    /// Checks these domains, or all, from this machine, with their mail hosts and the server.
+    async fn check_now(&self, config: &Config, names: &[DomainName]) -> anyhow::Result<Vec<Finding>> {
         let names = match names.is_empty() {
             true => self.all_domains().await?,
             false => names.iter().map(ToString::to_string).collect(),
         };
-        let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+        let checker = Checker::new(&CheckSettings::of(config))?;
         let mut findings = self.check_server(config).await?;
         let mut zones = Vec::new();
         for name in names {
@@ -36,17 +78,13 @@ impl ApiCommands {
                 hosts.push(host);
             }
         }
-        let port = config.outbound.port;
-        let checks = stream::iter(&hosts).map(|host| check_host(&resolver, host, port));
+        findings.extend(checker.hosts(&hosts).await);
+        let checks = stream::iter(&zones)
+            .map(async |(name, records, relay_to)| checker.domain(name, records, relay_to.as_ref()).await);
         findings.extend(checks.buffered(DOCTOR_PARALLEL).concat().await);
-        let checks = stream::iter(&zones).map(async |(name, records, relay_to)| {
-            check_domain(&resolver, name, records, relay_to.as_ref()).await
-        });
-        findings.extend(checks.buffered(DOCTOR_PARALLEL).concat().await);
-        if self.output.json {
-            self.output.value(&json!(findings))?;
-        }
-        self.say_findings(&findings)
+        let accepted = self.accepted_ids().await?;
+        findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
+        Ok(findings)
     }
 
     async fn all_domains(&self) -> anyhow::Result<Vec<String>> {
@@ -55,36 +93,96 @@ impl ApiCommands {
         Ok(domains.iter().filter_map(|domain| domain["name"].as_str()).map(str::to_owned).collect())
     }
 
-    /// Looks at what the server says of itself, and at the files that its configuration names.
+    /// Asks what the server finds about itself, and looks at the files that its configuration names.
     async fn check_server(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
-        let counts = CountsView::deserialize(self.client.get("/queue/counts").await?)?;
-        let bodies = BodiesView::deserialize(self.client.get("/bodies").await?)?;
-        // A single server has no cluster.
-        let cluster = self.client.get("/cluster").await.unwrap_or_default();
-        let cluster = ClusterView::deserialize(cluster).ok();
-        let mut findings = check_server(&counts, &bodies, cluster.as_ref());
+        let mut findings = Vec::<Finding>::deserialize(self.client.get("/checks?hosts=false").await?)?;
+        // An earlier release checks the hosts in any case.
+        findings.retain(|finding| finding.subject == SERVER);
         let files = file_checks::check(config, Timestamp::now());
-        let problem = |text: String| Finding::new("server", "files", State::Problem, text);
+        let problem = |text: String| Finding::new(SERVER, "files", State::Problem, text);
         let problems = files.errors.into_iter().chain(files.warnings);
         findings.extend(problems.map(|text| problem(text).with_cure("see docs/installation.md")));
         Ok(findings)
     }
 
-    /// Prints findings as text. Fails if there are problems.
+    async fn accepted_ids(&self) -> anyhow::Result<HashSet<String>> {
+        let accepted = match self.client.list_all(ACCEPTED).await {
+            // An earlier release lacks the route.
+            Err(error) if error.downcast_ref::<Refusal>().is_some_and(|one| one.kind == "not_found") => {
+                Vec::new()
+            }
+            listed => listed?,
+        };
+        Ok(accepted.iter().filter_map(|one| one["id"].as_str()).map(str::to_owned).collect())
+    }
+
+    /// Returns the stored findings about these domains, or all.
+    async fn last_findings(&self, names: &[DomainName]) -> anyhow::Result<Vec<Value>> {
+        let mut subjects = self.client.list_all("/checks/last/findings").await?;
+        subjects.retain(|one| names.is_empty() || names.iter().any(|name| one["subject"] == name.as_str()));
+        Ok(subjects.iter().filter_map(|one| one["findings"].as_array()).flatten().cloned().collect())
+    }
+
+    async fn show_last(&self, names: &[DomainName]) -> anyhow::Result<()> {
+        let mut last = self.client.get("/checks/last").await?;
+        anyhow::ensure!(
+            !last["started"].is_null(),
+            "no result is stored yet: `sterna doctor --store` makes one"
+        );
+        last["findings"] = self.last_findings(names).await?.into();
+        let findings = Vec::<Finding>::deserialize(&last["findings"])?;
+        if let Some(name) = names.iter().find(|name| findings.iter().all(|one| one.subject != name.as_str()))
+        {
+            anyhow::bail!("the last run has not checked {name}");
+        }
+        if self.output.json {
+            self.output.value(&last)?;
+        }
+        self.output.say(format!("Checked at {}", format_value("at", &last["started"])))?;
+        self.say_lines(&findings, true)
+    }
+
+    /// Accepts a finding of the last run, or else one that the checks have now.
+    async fn accept(
+        &self,
+        config: &Config,
+        names: &[DomainName],
+        id: &str,
+        note: String,
+    ) -> anyhow::Result<()> {
+        let stored = self.last_findings(&[]).await?.into_iter().find(|one| one["id"] == id);
+        let found = match stored {
+            Some(stored) => Some(Finding::deserialize(stored)?),
+            None => self.check_now(config, names).await?.into_iter().find(|one| one.id == id),
+        };
+        let Finding { id, subject, check, .. } =
+            found.with_context(|| format!("no finding has the id {id}: `sterna doctor` shows the ids"))?;
+        let text = format!("{subject}, {check}: accepted until its value changes.");
+        let acceptance = AcceptanceView { id, subject, check, note };
+        self.changed(&text, &self.client.call(Method::POST, ACCEPTED, Some(&acceptance)).await?)
+    }
+
+    /// Prints findings that cannot be accepted, as text. Fails if there are problems.
     pub(super) fn say_findings(&self, findings: &[Finding]) -> anyhow::Result<()> {
+        self.say_lines(findings, false)
+    }
+
+    fn say_lines(&self, findings: &[Finding], with_ids: bool) -> anyhow::Result<()> {
         let mut subject = "";
         for finding in findings {
             if finding.subject != subject {
                 subject = &finding.subject;
                 self.output.say(format!("\n{subject}"))?;
             }
-            let state = finding.state.name();
-            self.output.say(format!("  {state:8}  {}: {}", finding.check, finding.text))?;
-            if !finding.cure.is_empty() {
+            let state = if finding.accepted { "accepted" } else { finding.state.name() };
+            let has_id = with_ids && finding.state.needs_attention() && !finding.id.is_empty();
+            let id = if has_id { format!(" [{}]", finding.id) } else { String::new() };
+            self.output.say(format!("  {state:8}  {}: {}{id}", finding.check, finding.text))?;
+            if !finding.cure.is_empty() && !finding.accepted {
                 self.output.say(format!("            -> {}", finding.cure))?;
             }
         }
-        let count = |state| findings.iter().filter(|finding| finding.state == state).count();
+        let count = |state| findings.iter().filter(|one| one.state == state && !one.accepted).count();
         let (problems, unknown) = (count(State::Problem), count(State::Unknown));
         self.output.say("")?;
         match problems {

@@ -9,6 +9,7 @@ use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields, switch};
 use crate::cli::args::{DomainChanges, DomainCommand, FailureChoice, ListedChoice, StsChoice};
 use crate::cli::output::{Column, cell};
+use crate::config::Config;
 use crate::http::types::{AliasDomainView, DomainChange, NewDkimView, NewDomainView};
 
 const DOMAIN_COLUMNS: &[Column] = &[
@@ -26,7 +27,7 @@ pub(super) fn at_domain(name: &DomainName) -> String {
 }
 
 impl ApiCommands {
-    pub(in crate::cli) async fn domain(&self, command: DomainCommand) -> anyhow::Result<()> {
+    pub(in crate::cli) async fn domain(&self, config: &Config, command: DomainCommand) -> anyhow::Result<()> {
         match command {
             DomainCommand::Add { name, catch_all, contact, quota, relay_to, recipients, any_recipient } => {
                 let quota_octets = quota.map(|quota| quota.0);
@@ -48,6 +49,7 @@ impl ApiCommands {
                 self.changed(&format!("Domain {name} is deleted."), &result)
             }
             DomainCommand::Dns { name } => self.dns(&name).await,
+            DomainCommand::Publish(given) => self.publish(config, &given).await,
             DomainCommand::Recipients { name } => self.list_recipients(&name).await,
             DomainCommand::AddRecipient { addresses } => self.change_each(&addresses, true).await,
             DomainCommand::DeleteRecipient { addresses } => self.change_each(&addresses, false).await,

@@ -13,6 +13,7 @@ const PAGES = {
   queue: { title: () => t('Queue'), for: isAdmin, load: () => import('./pages/queue.js') },
   trace: { title: () => t('Trace'), for: isAdmin, load: () => import('./pages/trace.js') },
   audit: { title: () => t('Changes'), for: isAdmin, load: () => import('./pages/audit.js') },
+  doctor: { title: () => t('Doctor'), for: isServerAdmin, load: () => import('./pages/doctor.js') },
   cluster: { title: () => t('Cluster'), for: isServerAdmin, load: () => import('./pages/cluster.js') },
   groups: { title: () => t('Groups'), for: () => true, isHidden: true, load: () => import('./pages/groups.js') },
   mine: { title: () => t('My account'), for: () => true, load: () => import('./pages/mine.js') },

@@ -25,6 +25,7 @@ const ICONS = {
   queue: 'M4 6h16M4 12h16M4 18h10',
   trace: 'M11 4a7 7 0 100 14 7 7 0 000-14zM16 16l5 5',
   audit: 'M12 4a8 8 0 108 8M12 8v5l3 2M20 4v5h-5',
+  doctor: 'M3 12h4l3-7 4 14 3-7h4',
   cluster: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   mine: 'M4 5h16v14H4zM4 7l8 6 8-6',
 };

@@ -1,30 +1,30 @@
-//! Handlers for what `sterna doctor` checks.
+//! Handlers for what `sterna doctor` checks, and the same checks for its daily run.
 
+use std::sync::Arc;
+
+use async_trait::async_trait;
 use axum::Json;
-use futures::future::join_all;
+use axum::extract::State as Shared;
+use sterna_storage::Error;
 use sterna_storage::types::DomainName;
 
 use super::domain::load_or_404;
 use super::{bodies, cluster, dns_records, queue};
-use crate::doctor::{Finding, check_domain, check_host, check_server};
+use crate::doctor::{Checker, Finding, Installation, RECORDS, State, check_server, check_versions};
 use crate::http::error::ApiResult;
-use crate::http::extract::ApiPath;
-use crate::http::state::Context;
-use crate::http::types::RelayTarget;
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::state::{ApiState, Context};
+use crate::http::types::{ChecksQuery, RelayTarget};
+use crate::limits::{ADMIN_PAGE_ITEMS, STORES_ANSWER_TIMEOUT};
 
 /// Judges the state of the server, and looks at its mail hosts as other mail servers do.
-pub(in crate::http) async fn server(admin: Context) -> ApiResult<Json<Vec<Finding>>> {
-    let counts = queue::counts_of(&admin.queue).await?;
-    let Json(bodies) = bodies::status(admin.clone()).await?;
-    let cluster = match admin.cluster {
-        Some(_) => Some(cluster::status(admin.clone()).await?.0),
-        None => None,
-    };
-    let mut findings = check_server(&counts, &bodies, cluster.as_ref());
-    let hosts = admin.public_names.iter();
-    let checks = hosts.map(|host| check_host(&admin.resolver, host.as_str(), admin.mail_port));
-    findings.extend(join_all(checks).await.concat());
-    Ok(Json(findings))
+pub(in crate::http) async fn server(
+    admin: Context,
+    query: ApiQuery<ChecksQuery>,
+) -> ApiResult<Json<Vec<Finding>>> {
+    let checker = admin.doctor.checker()?;
+    let findings = server_findings(&admin, &checker, query.0.hosts.unwrap_or(true)).await?;
+    marked(&admin, findings).await
 }
 
 /// Compares the DNS records of a domain with those that it needs, and looks at the server to which it relays its mail.
@@ -32,8 +32,89 @@ pub(in crate::http) async fn domain(
     admin: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<Finding>>> {
-    let text = name.0.to_string();
-    let relay_to = load_or_404(&admin, &name.0).await?.relay.as_ref().map(RelayTarget::from);
-    let Json(records) = dns_records::list(admin.clone(), name).await?;
-    Ok(Json(check_domain(&admin.resolver, &text, &records, relay_to.as_ref()).await))
+    let checker = admin.doctor.checker()?;
+    let findings = domain_findings(&admin, &checker, &name.0).await?;
+    marked(&admin, findings).await
+}
+
+async fn marked(admin: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<Vec<Finding>>> {
+    let accepted = admin.doctor.accepted_ids().await?;
+    findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
+    Ok(Json(findings))
+}
+
+async fn server_findings(
+    admin: &Arc<ApiState>,
+    checker: &Checker,
+    with_hosts: bool,
+) -> ApiResult<Vec<Finding>> {
+    let counts = queue::counts_of(&admin.queue).await?;
+    let Json(bodies) = bodies::status(Shared(admin.clone())).await?;
+    let cluster = match admin.cluster {
+        Some(_) => Some(cluster::status(Shared(admin.clone())).await?.0),
+        None => None,
+    };
+    let mut findings = check_server(&counts, &bodies, cluster.as_ref());
+    if let Some(cluster) = &admin.cluster
+        && let Ok(Ok(nodes)) =
+            tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
+    {
+        findings.push(check_versions(&nodes));
+    }
+    let mut hosts = Vec::new();
+    if with_hosts {
+        let all = admin.mail_hosts().await?;
+        hosts.extend(all.primary.iter().chain(&all.backup).map(ToString::to_string));
+    }
+    let (machine, hosts) = tokio::join!(Box::pin(checker.machine()), checker.hosts(&hosts));
+    Ok([findings, machine, hosts].concat())
+}
+
+async fn domain_findings(
+    admin: &Arc<ApiState>,
+    checker: &Checker,
+    name: &DomainName,
+) -> ApiResult<Vec<Finding>> {
+    let relay_to = load_or_404(admin, name).await?.relay.as_ref().map(RelayTarget::from);
+    let Json(records) = dns_records::list(Shared(admin.clone()), ApiPath(name.clone())).await?;
+    Ok(checker.domain(name.as_str(), &records, relay_to.as_ref()).await)
+}
+
+#[async_trait]
+impl Installation for Arc<ApiState> {
+    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>, Error> {
+        let findings = server_findings(self, checker, true).await;
+        findings.map_err(|error| Error::Unavailable(error.into_view().message.into()))
+    }
+
+    async fn domain_names(&self) -> Result<Vec<DomainName>, Error> {
+        let mut names: Vec<DomainName> = Vec::new();
+        loop {
+            let page = self.directory.domains(names.last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.iter().map(|domain| domain.name.clone()));
+            if page.next.is_none() {
+                break;
+            }
+        }
+        let domains = names.len();
+        loop {
+            let page = self.directory.alias_domains(names[domains..].last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.into_iter().map(|alias| alias.name));
+            if page.next.is_none() {
+                return Ok(names);
+            }
+        }
+    }
+
+    async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding> {
+        domain_findings(self, checker, &name).await.unwrap_or_else(|error| {
+            let error = error.into_view();
+            let state = match error.kind.as_str() {
+                "not_found" => return Vec::new(),
+                "invalid" => State::Problem,
+                _ => State::Unknown,
+            };
+            vec![Finding::new(name.as_str(), RECORDS, state, error.message)]
+        })
+    }
 }

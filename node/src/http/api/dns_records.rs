@@ -108,7 +108,12 @@ fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
 }
 
 fn record(name: String, kind: &str, value: String) -> DnsRecord {
-    DnsRecord { name, kind: kind.to_owned(), ttl_seconds: 3600, value }
+    let required = match kind {
+        "SRV" => false,
+        "CNAME" => name.starts_with("mta-sts."),
+        _ => !name.starts_with("_smtp._tls."),
+    };
+    DnsRecord { name, kind: kind.to_owned(), ttl_seconds: 3600, value, required }
 }
 
 #[cfg(test)]

@@ -217,6 +217,7 @@ async fn delete_empty(
     accounts: u64,
 ) -> ApiResult<WithPropagation<DeletedView>> {
     admin.directory.delete_domain(name).await?;
+    admin.doctor.forget(name).await;
     tracing::info!(domain = %name, accounts, "domain deleted");
     Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: admin.in_force().await })
 }

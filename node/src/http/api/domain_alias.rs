@@ -46,6 +46,7 @@ pub(in crate::http) async fn delete(
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     admin.directory.delete_alias_domain(&name.0).await?;
+    admin.doctor.forget(&name.0).await;
     tracing::info!(name = %name.0, "domain alias deleted");
     Ok(admin.changed(Empty {}).await)
 }

@@ -244,6 +244,9 @@ pub struct DnsRecord {
     pub ttl_seconds: u32,
     /// Its value in the form of a zone file, without quotes around text.
     pub value: String,
+    /// `false` if mail arrives and is trusted without it.
+    #[serde(default)]
+    pub required: bool,
 }
 
 /// A domain alias.

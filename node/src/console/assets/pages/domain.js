@@ -45,7 +45,7 @@ function dns(records) {
   const zone = records.map((one) => `${one.name}. ${one.ttl_seconds} IN ${one.type} ${quoted(one)}`).join('\n');
   const columns = [
     [t('Name'), (record) => h('span', { class: 'code break' }, record.name), 'wide'],
-    [t('Type'), (record) => record.type],
+    [t('Type'), (record) => [record.type, ' ', !record.required && badge(t('Optional'))]],
     [t('Value'), (record) => h('span', { class: 'code break' }, record.value)],
     ['', (record) => button(t('Copy'), () => copy(record.value), 'plain'), 'actions'],
   ];

@@ -63,7 +63,7 @@ function zone(domain) {
 /** Returns the state of a domain's DNS records in a few words. */
 async function checkDomain(name) {
   try {
-    const found = await get(path(['domains', name, 'checks']));
+    const found = (await get(path(['domains', name, 'checks']))).filter((one) => !one.accepted);
     const problems = found.filter((one) => one.state === 'problem');
     const unknown = found.filter((one) => one.state === 'unknown').length;
     const names = [...new Set(problems.map((one) => one.check))].join(', ');

@@ -1,0 +1,225 @@
+//! `sterna doctor` on its schedule, with block lists and accepted findings; `sterna domain publish` with Knot DNS.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::process::Command;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde_json::Value;
+use sterna_cluster_tests::cluster::{TestCluster, refused};
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::fake_clock::FakeClock;
+use sterna_cluster_tests::host::{free_port, wait_for};
+use sterna_cluster_tests::knot::Knot;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
+
+/// Runs a command with `--json`, whatever its exit status.
+fn json(server: &TestServer, arguments: &[&str]) -> Value {
+    let output = run(server.command(arguments).arg("--json"));
+    serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{}", output.all()))
+}
+
+/// Returns the finding of a check.
+fn finding(findings: &Value, check: &str) -> Value {
+    let found = findings.as_array().into_iter().flatten().find(|one| one["check"] == check);
+    found.unwrap_or_else(|| panic!("{check} in {findings:#}")).clone()
+}
+
+#[test]
+fn one_node_runs_doctor_at_two_and_alerts() {
+    let (names, clock) = (NameServer::start(), FakeClock::default());
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed();
+    // 01:00 UTC, on the next day that has it.
+    let offset = (3600 - now).rem_euclid(86_400);
+    clock.set(offset);
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let options = Options {
+        name_server: Some(names.address()),
+        environment: clock.environment(),
+        settings: format!("[doctor]\n[bodies]\nfolder = {:?}\n", bodies.path()),
+        ..Options::default()
+    };
+    let cluster = TestCluster::start_with(&[], &options);
+    let [first, second, third] = &cluster.nodes;
+    assert!(refused(first, &["doctor", "--last"]).contains("no result is stored yet"));
+
+    clock.set(offset + 3600);
+    let logged =
+        |text: &str| cluster.nodes.iter().map(|node| node.log().matches(text).count()).sum::<usize>();
+    wait_for("the daily run", || (logged("doctor finished") > 0).then_some(()));
+    let last = json(second, &["doctor", "--last"]);
+    let mx = finding(&last["findings"], "MX");
+    assert!(mx["state"] == "problem" && last["alerts"] == 0 && last["node"].is_u64(), "{last:#}");
+    for check in ["quorum", "cluster", "versions"] {
+        assert_eq!(finding(&last["findings"], check)["state"], "ok", "{last:#}");
+    }
+    // The lease is released after the line in the log.
+    wait_for("a second run", || json(third, &["doctor", "--store"])["started"].as_i64());
+    assert_eq!(logged("doctor finding persists"), 0);
+    let last = json(first, &["doctor", "--store"]);
+    let mx = finding(&last["findings"], "MX");
+    assert!(mx["alert"] == true && mx["runs"] == 3, "{last:#}");
+    assert_eq!(last["alerts"], logged("doctor finding persists"));
+    let metric = format!("\nsterna_doctor_alerts {}\n", last["alerts"]);
+    wait_for("the metric", || {
+        second.get(Service::Monitoring, "/metrics").filter(|(_, page)| page.contains(&metric))
+    });
+    assert_eq!(logged("doctor finished"), 3);
+}
+
+#[test]
+fn listed_address_is_problem_until_accepted() {
+    let names = NameServer::start();
+    let code = |name: &str, code: [u8; 4]| names.add_address(name, code.into());
+    code("2.0.0.127.list.test", [127, 0, 0, 2]);
+    code("7.2.0.192.list.test", [127, 0, 0, 3]);
+    code("8.2.0.192.list.test", [127, 255, 255, 254]);
+    // After its domain has expired, a list may have every address.
+    for address in ["2.0.0.127", "1.0.0.127", "7.2.0.192"] {
+        code(&format!("{address}.expired.test"), [127, 0, 0, 2]);
+    }
+    names.add_address(HOST_NAME, Ipv4Addr::LOCALHOST);
+    names.add_mx("other.test", 10, HOST_NAME);
+    let list = |zone| {
+        format!("[[policy.dnsbl]]\nzone = \"{zone}\"\nlisted = [\"127.0.0.2-127.0.0.11\"]\nscore = 4\n")
+    };
+    let settings = format!(
+        "public_addresses = [\"192.0.2.7\", \"192.0.2.8/31\"]\n[doctor]\noutbound_domain = \"other.test\"\n{}{}",
+        list("list.test"),
+        list("expired.test")
+    );
+    let mut server =
+        TestServer::prepare(&Options { name_server: Some(names.address()), settings, ..Options::default() });
+    // The mail hosts are this server.
+    let configuration = fs::read_to_string(server.configuration()).expect("written by us");
+    let own_port = format!("\nport = {}\n", server.port(Service::Mx));
+    fs::write(server.configuration(), configuration.replace("\nport = 25\n", &own_port)).expect("ours");
+    server.run();
+
+    let last = json(&server, &["doctor", "--store"]);
+    for (check, state) in [
+        ("192.0.2.7 in list.test", "problem"),
+        ("192.0.2.8 in list.test", "unknown"),
+        ("192.0.2.9 in list.test", "ok"),
+        ("127.0.0.1 in list.test", "ok"),
+        ("192.0.2.7 in expired.test", "unknown"),
+        ("outgoing mail", "ok"),
+    ] {
+        assert_eq!(finding(&last["findings"], check)["state"], state, "{check} in {last:#}");
+    }
+    let listed = finding(&last["findings"], "192.0.2.7 in list.test");
+    let id = listed["id"].as_str().expect("text");
+    assert!(run(&mut server.command(&["doctor"])).failed().stdout.contains(&format!("[{id}]")));
+    server.cli(&["doctor", "--accept", id, "--note", "removal requested"]);
+    assert!(server.cli(&["doctor"]).stdout.contains("accepted  192.0.2.7 in list.test"));
+    assert!(server.cli(&["doctor", "--accepted"]).stdout.contains("removal requested"));
+
+    code("7.2.0.192.list.test", [127, 0, 0, 4]);
+    let changed = finding(&json(&server, &["doctor"]), "192.0.2.7 in list.test");
+    assert_eq!(changed["accepted"], false);
+    let id = changed["id"].as_str().expect("text");
+    server.cli(&["doctor", "--accept", id]);
+    server.cli(&["doctor"]);
+    server.cli(&["doctor", "--reopen", id]);
+    assert!(refused(&server, &["doctor"]).contains("1 problems"));
+    assert!(refused(&server, &["doctor", "--accept", "0"]).contains("no finding has the id 0"));
+}
+
+/// Records of others, and an earlier one of Sterna.
+const ZONE: &str = "@ 300 TXT \"site-verification=1\"\n@ 300 TXT \"v=spf1 mx -all\"\n@ 60 MX 30 old.example.\n\
+    _dmarc 60 TXT \"v=DMARC1; p=reject\"\n_smtp._tls 60 CNAME reports.example.\n\
+    _imap._tcp 60 SRV 0 0 0 .\n_pop3s._tcp 60 SRV 0 1 1995 mx\n* 60 TXT \"v=spf1 ~all\"\n";
+
+#[test]
+fn publish_changes_only_own_records() {
+    let knot = Knot::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), DOMAIN, ZONE);
+    let settings =
+        format!("public_addresses = [\"192.0.2.7\"]\n[public]\nhttps = [\"127.0.0.1:{}\"]\n", free_port());
+    let server = TestServer::start_with(
+        &[],
+        &Options { name_server: Some(knot.address()), settings, ..Options::default() },
+    );
+    let dig = |label: &str, kind: &str| {
+        let mut kdig = Command::new("kdig");
+        kdig.args(["@127.0.0.1", "-p", &knot.address().port().to_string(), "+noall", "+answer", "+tcp"]);
+        let answer = run(kdig.arg(format!("{label}{DOMAIN}")).arg(kind)).succeeded().stdout;
+        answer.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let (address, key) = (knot.address().to_string(), server.data().join("key"));
+    let publish = |domain: &str, flags: &[&str]| {
+        let mut command = server.command(&["domain", "publish", domain, "--name-server", &address]);
+        run(command.arg("--key-file").arg(&key).args(flags))
+    };
+    let (soa, servers) = (dig("", "SOA"), dig("", "NS"));
+    fs::write(&key, "hmac-sha256:sterna:d3Jvbmc=").expect("written");
+    assert!(publish(DOMAIN, &["--yes"]).failed().stderr.contains("refused an update"));
+    // As Notepad saves it.
+    let text = fs::read_to_string(knot.key()).expect("a key").replace('\n', "\r\n");
+    fs::write(&key, format!("\u{feff}{text}")).expect("written");
+    let diff = publish(DOMAIN, &["--dry-run"]).stdout;
+    for line in [
+        "- example.test. TXT \"v=spf1 mx -all\"",
+        "+ example.test. TXT \"v=spf1 mx ip4:192.0.2.7 -all\"",
+        "= example.test. MX 30 old.example.",
+        "= _dmarc.example.test. TXT \"v=DMARC1; p=reject\"",
+        "the name is a CNAME for reports.example.",
+    ] {
+        assert!(diff.contains(line), "{line} in {diff}\n{}", knot.log());
+    }
+    assert!(publish(DOMAIN, &[]).failed().stderr.contains("confirm with --yes"));
+    assert_eq!(dig("", "SOA"), soa, "nothing has changed");
+
+    publish(DOMAIN, &["--yes"]).succeeded();
+    assert_eq!((dig("", "SOA"), dig("", "NS")), (soa.replace(" 1 3600", " 2 3600"), servers));
+    for (label, kind, parts) in [
+        (
+            "",
+            "TXT",
+            &["300 IN TXT \"site-verification=1\"", "300 IN TXT \"v=spf1 mx ip4:192.0.2.7 -all\""][..],
+        ),
+        ("", "MX", &["10 mx.example.test.", "30 old.example."]),
+        ("_dmarc.", "TXT", &["p=reject"]),
+        ("_imap._tcp.", "SRV", &["0 0 0 ."]),
+        ("_pop3s._tcp.", "SRV", &["0 1 995 mx.example.test."]),
+        ("mx.", "TXT", &["v=spf1 a ip4:192.0.2.7 -all"]),
+    ] {
+        let found = dig(label, kind);
+        let is_complete = parts.iter().all(|part| found.contains(part));
+        assert!(is_complete && found.matches(" IN ").count() == parts.len(), "{found}");
+    }
+    let findings = json(&server, &["doctor"]);
+    assert_eq!(finding(&findings, "DKIM rsa1")["state"], "ok");
+    assert!(publish(DOMAIN, &[]).succeeded().stdout.contains("nothing to change"));
+
+    server.cli(&["domain", "set", DOMAIN, "--mta-sts", "testing"]);
+    publish(DOMAIN, &["--yes"]).succeeded();
+    server.cli(&["domain", "set", DOMAIN, "--mta-sts", "enforce"]);
+    let diff = publish(DOMAIN, &["--yes"]).succeeded().stdout;
+    assert!(diff.contains("- _mta-sts.") && !diff.contains(" mta-sts."), "{diff}");
+    assert!(dig("mta-sts.", "CNAME").ends_with("CNAME mx.example.test."));
+    server.cli(&["domain", "add", "other.test"]);
+    assert!(publish("other.test", &["--yes"]).failed().stderr.contains("refused a query for other.test"));
+}
+
+#[test]
+fn outdated_tlsa_and_long_spf_are_problems() {
+    let address = (Ipv4Addr::LOCALHOST, free_port()).into();
+    let options = Options { name_server: Some(address), ..Options::default() };
+    let server = TestServer::start_with(&[], &options);
+    let findings = |records: &str| {
+        let _knot = Knot::start_at(address, DOMAIN, records);
+        json(&server, &["doctor"])
+    };
+    let tlsa = format!("TLSA of {HOST_NAME}");
+    let terms = "a:other.example.test ".repeat(11);
+    let old_key = "0".repeat(64);
+    let before = findings(&format!(
+        "_25._tcp.mx 60 TLSA 3 1 1 {old_key}\nother 60 A 192.0.2.1\n@ 60 TXT \"v=spf1 {terms}-all\"\n"
+    ));
+    assert!(finding(&before, "SPF")["text"].to_string().contains("more than ten lookups"), "{before:#}");
+    let outdated = finding(&before, &tlsa);
+    assert_eq!(outdated["state"], "problem");
+    let record = outdated["cure"].as_str().and_then(|cure| cure.strip_prefix("publish ")).expect("a record");
+    assert_eq!(finding(&findings(&format!("{record}\n")), &tlsa)["state"], "ok");
+}

@@ -1,0 +1,47 @@
+//! Compares the TLSA records of one of this installation's mail hosts with its certificate, as senders with DANE do.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use hickory_resolver::proto::rr::rdata::TLSA;
+use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector};
+use rustls::client::danger::ServerCertVerifier as _;
+use rustls::server::ParsedCertificate;
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+
+use super::dane_verifier::{DaneVerifier, is_usable};
+use crate::dns::{LookupError, Resolver};
+
+/// The TLSA records of a host, compared with a certificate.
+#[derive(Debug)]
+pub struct TlsaComparison {
+    /// The usable records, as in a zone file.
+    pub published: Vec<String>,
+    /// Whether one of them matches.
+    pub is_match: bool,
+    /// A record for the certificate's key; empty if the certificate is malformed.
+    pub proposed: String,
+}
+
+/// Looks up the records for a port of the host, signed or not. `None` if it has no usable ones, or the chain is empty.
+pub async fn compare_tlsa(
+    resolver: &Resolver,
+    (host, port): (&str, u16),
+    chain: &[CertificateDer<'static>],
+) -> Result<Option<TlsaComparison>, LookupError> {
+    let mut records = resolver.tlsa(&format!("_{port}._tcp.{host}")).await?;
+    records.retain(is_usable);
+    let (Some((leaf, issuers)), Ok(name)) = (chain.split_first(), ServerName::try_from(host.to_owned()))
+    else {
+        return Ok(None);
+    };
+    if records.is_empty() {
+        return Ok(None);
+    }
+    let published = records.iter().map(ToString::to_string).collect();
+    let verifier = DaneVerifier::new(records, vec![name.clone()]);
+    let is_match = verifier.verify_server_cert(leaf, issuers, &name, &[], UnixTime::now()).is_ok();
+    let proposed = ParsedCertificate::try_from(leaf).map(|parsed| {
+        let hash = digest(&SHA256, &parsed.subject_public_key_info()).as_ref().to_vec();
+        TLSA::new(CertUsage::DaneEe, Selector::Spki, Matching::Sha256, hash).to_string()
+    });
+    Ok(Some(TlsaComparison { published, is_match, proposed: proposed.unwrap_or_default() }))
+}

@@ -1,0 +1,167 @@
+//! `sterna domain publish`
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Read as _};
+
+use anyhow::{Context as _, bail};
+use serde::{Deserialize as _, Serialize};
+use serde_json::json;
+use sterna_gateway::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneContent, ZoneEditor};
+
+use super::domain::at_domain;
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::PublishArgs;
+use crate::cli::directory_files::utf8::read_text;
+use crate::cli::password::confirm;
+use crate::cli::zone_plan::{SetPlan, plan};
+use crate::config::Config;
+use crate::http::types::DnsRecord;
+use crate::limits::TSIG_KEY_FILE_OCTETS;
+
+/// What happens to a record.
+#[derive(Debug, Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Add,
+    Delete,
+    /// A record of somebody else stays.
+    Keep,
+    /// A record that the domain needs is not published.
+    Omit,
+}
+
+/// A line of the diff.
+#[derive(Debug, Serialize)]
+struct DiffLine {
+    action: Action,
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    value: String,
+    /// Why a record is kept or omitted.
+    reason: String,
+}
+
+/// The difference between a zone and what a domain needs.
+#[derive(Default)]
+struct Diff {
+    lines: Vec<DiffLine>,
+    changes: Vec<SetChange>,
+}
+
+impl ApiCommands {
+    /// Shows how the zone differs from the records of the domain, and changes it after a confirmation.
+    pub(in crate::cli) async fn publish(&self, config: &Config, given: &PublishArgs) -> anyhow::Result<()> {
+        let updater = updater(config, given)?;
+        let wanted = self.client.get(&format!("{}/dns", at_domain(&given.name))).await?;
+        let editor = ZoneEditor::open(updater, given.name.as_str()).await?;
+        let diff = Diff::read(&editor, &Vec::<DnsRecord>::deserialize(wanted)?).await?;
+        for DiffLine { action, name, kind, value, reason } in &diff.lines {
+            let sign = match action {
+                Action::Add => '+',
+                Action::Delete => '-',
+                Action::Keep => '=',
+                Action::Omit => '!',
+            };
+            let value = if kind == "TXT" { format!("{value:?}") } else { value.escape_debug().to_string() };
+            let comment = if reason.is_empty() { "" } else { " ; " };
+            self.output.say(format!("{sign} {name}. {kind} {value}{comment}{}", reason.escape_debug()))?;
+        }
+        let is_published =
+            !diff.changes.is_empty() && !given.dry_run && (given.yes || self.is_change_confirmed()?);
+        if is_published {
+            editor.apply(&diff.changes).await?;
+        }
+        if self.output.json {
+            return Ok(self.output.value(&json!({ "published": is_published, "records": diff.lines }))?);
+        }
+        Ok(self.output.say(match (is_published, diff.changes.is_empty()) {
+            (true, _) => format!("The zone is changed. `sterna doctor {}` checks it.", given.name),
+            (false, true) => "There is nothing to change.".to_owned(),
+            (false, false) => "The zone is not changed.".to_owned(),
+        })?)
+    }
+
+    fn is_change_confirmed(&self) -> anyhow::Result<bool> {
+        if self.output.json || !io::stdin().is_terminal() {
+            bail!("the zone is not changed: confirm with --yes, or use --dry-run");
+        }
+        confirm("Change the zone like this? [y/N] ")
+    }
+}
+
+/// Returns the client of the name server on the command line, or else of the one in `[acme.dns]`.
+fn updater(config: &Config, given: &PublishArgs) -> anyhow::Result<DnsUpdater> {
+    let configured = config.acme.dns.server.zip(config.acme.dns.key_file.as_ref());
+    let Some((server, path)) = given.name_server.zip(given.key_file.as_ref()).or(configured) else {
+        bail!("name the primary name server and its key: --name-server ADDRESS --key-file FILE");
+    };
+    let read = || -> anyhow::Result<TsigKey> {
+        let file = File::open(path)?;
+        if file.metadata()?.len() > TSIG_KEY_FILE_OCTETS {
+            bail!("the file has more than {TSIG_KEY_FILE_OCTETS} octets");
+        }
+        Ok(read_text(file.take(TSIG_KEY_FILE_OCTETS))?.parse()?)
+    };
+    Ok(DnsUpdater::new(server, read().with_context(|| format!("reading the key from {}", path.display()))?))
+}
+
+impl Diff {
+    async fn read(editor: &ZoneEditor, wanted: &[DnsRecord]) -> anyhow::Result<Self> {
+        let mut diff = Self::default();
+        let is_same_set =
+            |one: &DnsRecord, other: &DnsRecord| one.name == other.name && one.kind == other.kind;
+        for (position, first) in wanted.iter().enumerate() {
+            if wanted[..position].iter().any(|earlier| is_same_set(earlier, first)) {
+                continue;
+            }
+            let set = wanted.iter().filter(|record| is_same_set(record, first));
+            let values: Vec<String> = set.map(|record| record.value.clone()).collect();
+            let Some(kind) = RecordKind::named(&first.kind) else {
+                diff.note(Action::Omit, first, &values, "this command does not change such records");
+                continue;
+            };
+            let obstacle = match editor.read(&first.name, kind).await? {
+                ZoneContent::Records(published) => {
+                    let SetPlan { add, delete, foreign, omitted } = plan(kind, &values, &published.values());
+                    diff.note(Action::Delete, first, &delete, "");
+                    diff.note(Action::Add, first, &add, "");
+                    diff.note(Action::Keep, first, &foreign, why_kept(kind));
+                    diff.note(Action::Omit, first, &omitted, "the record above has its place");
+                    if !add.is_empty() || !delete.is_empty() {
+                        diff.changes.push(SetChange {
+                            published,
+                            delete,
+                            add,
+                            ttl_seconds: first.ttl_seconds,
+                        });
+                    }
+                    continue;
+                }
+                ZoneContent::OtherZone => "the name is in another zone".to_owned(),
+                ZoneContent::AliasOf(target) => format!("the name is a CNAME for {target}"),
+                ZoneContent::OtherRecords => "the name has other records".to_owned(),
+            };
+            diff.note(Action::Omit, first, &values, &obstacle);
+        }
+        Ok(diff)
+    }
+
+    /// Adds a line for each value, with the name and type of `set`.
+    fn note(&mut self, action: Action, set: &DnsRecord, values: &[String], reason: &str) {
+        self.lines.extend(values.iter().map(|value| DiffLine {
+            action,
+            name: set.name.clone(),
+            kind: set.kind.clone(),
+            value: value.clone(),
+            reason: reason.to_owned(),
+        }));
+    }
+}
+
+fn why_kept(kind: RecordKind) -> &'static str {
+    match kind {
+        RecordKind::Exchange => "this server receives mail of the domain too, until you delete the record",
+        _ => "not a record of Sterna",
+    }
+}

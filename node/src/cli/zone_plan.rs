@@ -1,0 +1,120 @@
+//! Decides which records of one name and type to add and delete, so that a zone has those that a domain needs.
+//! Only records that Sterna would have written itself are deleted.
+
+use sterna_gateway::dns::RecordKind;
+
+/// What to do with the records of one name and type.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct SetPlan {
+    pub(super) add: Vec<String>,
+    /// Earlier records of Sterna.
+    pub(super) delete: Vec<String>,
+    /// Records of others that stay and that the administrator should know of.
+    pub(super) foreign: Vec<String>,
+    /// Wanted records that are not added, because one of `foreign` has their place.
+    pub(super) omitted: Vec<String>,
+}
+
+/// Compares the wanted values with the published ones.
+pub(super) fn plan(kind: RecordKind, wanted: &[String], published: &[String]) -> SetPlan {
+    let mut plan = SetPlan::default();
+    if kind == RecordKind::Exchange {
+        // The administrator may have chosen other preferences.
+        let without = |some: &[String], others: &[String]| {
+            let is_absent = |one: &&String| !others.iter().any(|other| host(other) == host(one));
+            some.iter().filter(is_absent).cloned().collect()
+        };
+        return SetPlan { add: without(wanted, published), foreign: without(published, wanted), ..plan };
+    }
+    for value in wanted {
+        let rivals = published.iter().filter(|other| *other != value && competes(kind, value, other));
+        let (own, foreign): (Vec<_>, Vec<_>) = rivals.cloned().partition(|other| is_own(kind, value, other));
+        let is_missing = !published.contains(value);
+        if foreign.is_empty() {
+            plan.delete.extend(own);
+            plan.add.extend(is_missing.then(|| value.clone()));
+        } else {
+            plan.foreign.extend(foreign);
+            plan.omitted.extend(is_missing.then(|| value.clone()));
+        }
+    }
+    plan
+}
+
+/// Returns the host to which an MX or SRV record leads.
+fn host(value: &str) -> &str {
+    value.rsplit(' ').next().unwrap_or_default()
+}
+
+/// Returns the first tag of a text, such as `v=spf1`, in lower case.
+fn version(text: &str) -> String {
+    let tag = text.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+    match tag.split(' ').next() {
+        Some(spf @ "v=spf1") => spf.to_owned(),
+        _ => tag.replace(' ', ""),
+    }
+}
+
+/// Returns whether the two records cannot both be published.
+fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
+    // A DKIM key needs no version (RFC 6376 §3.6.1).
+    let is_key = || other.split(';').any(|tag| tag.trim().starts_with("p="));
+    kind != RecordKind::Text
+        || version(wanted) == version(other)
+        || (version(wanted) == "v=dkim1" && is_key())
+}
+
+/// Returns whether `other` is an earlier form of the wanted record. DMARC and TLS reports never are: administrators
+/// change their policy and addresses.
+fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
+    match (kind, version(wanted).as_str()) {
+        (RecordKind::Service, _) => host(wanted) == host(other),
+        // Any further term may allow a server of somebody else.
+        (RecordKind::Text, "v=spf1") => {
+            other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
+        }
+        // The selector is that of Sterna's key.
+        (RecordKind::Text, "v=dkim1") => {
+            ["v=DKIM1; k=rsa; p=", "v=DKIM1; k=ed25519; p="].iter().any(|form| other.starts_with(form))
+        }
+        (RecordKind::Text, "v=stsv1") => other
+            .strip_prefix("v=STSv1; id=")
+            .is_some_and(|id| id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit())),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_own_earlier_records_are_deleted() {
+        use RecordKind::{Alias, Exchange, Service, Text};
+        let (spf, key) = ("v=spf1 mx ip4:192.0.2.7 -all", "v=DKIM1; k=rsa; p=BBBB");
+        let [old_id, new_id] = ["a", "b"].map(|digit| format!("v=STSv1; id={}", digit.repeat(32)));
+        // The numbers of added, deleted, foreign and omitted records.
+        for (kind, wanted, published, expected) in [
+            (Text, spf, &["site-verification=1", "v=spf10"][..], [1, 0, 0, 0]),
+            (Text, spf, &[spf, "site-verification=1"], [0; 4]),
+            (Text, spf, &["v=spf1 mx -all", "site-verification=1"], [1, 1, 0, 0]),
+            (Text, spf, &["v=spf1 mx ip4:198.51.100.1 -all"], [0, 0, 1, 1]),
+            (Text, spf, &["V=SPF1 include:news.example ~all"], [0, 0, 1, 1]),
+            (Text, "v=DMARC1; p=quarantine", &["v = DMARC1 ; p=reject"], [0, 0, 1, 1]),
+            (Text, key, &["v=DKIM1; k=rsa; p=AAAA"], [1, 1, 0, 0]),
+            (Text, key, &["t=s; p=AAAA"], [0, 0, 1, 1]),
+            (Text, new_id.as_str(), &[old_id.as_str()], [1, 1, 0, 0]),
+            (Text, new_id.as_str(), &["v=STSv1; id=20260101"], [0, 0, 1, 1]),
+            (Exchange, "10 mx.a.example.", &["5 mx.a.example."], [0; 4]),
+            (Exchange, "10 mx.a.example.", &["10 old.example."], [1, 0, 1, 0]),
+            (Service, "0 1 993 mx.a.example.", &["0 1 1993 mx.a.example."], [1, 1, 0, 0]),
+            (Service, "0 1 993 mx.a.example.", &["0 0 0 ."], [0, 0, 1, 1]),
+            (Alias, "mx.a.example.", &["old.example."], [0, 0, 1, 1]),
+        ] {
+            let published: Vec<String> = published.iter().map(|value| (*value).to_owned()).collect();
+            let found = plan(kind, &[wanted.to_owned()], &published);
+            let counts = [&found.add, &found.delete, &found.foreign, &found.omitted].map(Vec::len);
+            assert_eq!(counts, expected, "{published:?}: {found:?}");
+        }
+    }
+}

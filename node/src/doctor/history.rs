@@ -1,0 +1,71 @@
+//! Compares the findings about a subject with those of the run before: which of them last, and which acceptances end.
+
+use sterna_storage::doctor::{Acceptance, StoredFinding};
+
+use super::finding::{ADDRESS, Finding, RECORDS, State};
+use crate::limits::DOCTOR_EQUAL_RESULTS;
+
+/// Numbers of stored findings.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// Problems that are not accepted.
+    pub problems: u64,
+    /// Checks without a result that are not accepted.
+    pub unknown: u64,
+    /// Accepted findings.
+    pub accepted: u64,
+    /// Those of `problems` and `unknown` that have lasted long enough for an alert.
+    pub alerts: u64,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, finding: &StoredFinding, is_accepted: bool) {
+        match State::named(&finding.state) {
+            State::Ok | State::Optional => return,
+            _ if is_accepted => self.accepted += 1,
+            State::Problem => self.problems += 1,
+            State::Unknown => self.unknown += 1,
+        }
+        self.alerts += u64::from(finding.is_confirmed && !is_accepted);
+    }
+}
+
+/// Returns what to store, problems first. A check without a result neither confirms nor ends an earlier problem, which
+/// therefore stays.
+pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredFinding> {
+    let is_problem = |stored: &&StoredFinding| State::named(&stored.state) == State::Problem;
+    let follow = |finding: &Finding| {
+        let runs =
+            earlier.iter().find(|one| one.id == finding.id).map_or(1, |one| one.runs.saturating_add(1));
+        // An alert goes on if its problem only changes.
+        let continues = finding.state == State::Problem
+            && earlier.iter().filter(is_problem).any(|one| one.check == finding.check && one.is_confirmed);
+        StoredFinding {
+            id: finding.id.clone(),
+            check: finding.check.clone(),
+            state: finding.state.name().to_owned(),
+            text: finding.text.clone(),
+            cure: finding.cure.clone(),
+            runs,
+            is_confirmed: finding.state.needs_attention() && (runs >= DOCTOR_EQUAL_RESULTS || continues),
+        }
+    };
+    let is_undecided = |check: &str| {
+        let mut unknown = found.iter().filter(|one| one.state == State::Unknown);
+        !has_result(found, check)
+            && unknown.any(|one| [check, ADDRESS, RECORDS].contains(&one.check.as_str()))
+    };
+    let kept = earlier.iter().filter(is_problem).filter(|one| is_undecided(&one.check));
+    let mut merged: Vec<StoredFinding> = kept.cloned().chain(found.iter().map(follow)).collect();
+    merged.sort_by_key(|one| (!is_problem(&one), !State::named(&one.state).needs_attention()));
+    merged
+}
+
+/// Returns whether the check of an accepted finding has another result now.
+pub(super) fn is_outdated(acceptance: &Acceptance, found: &[Finding]) -> bool {
+    has_result(found, &acceptance.check) && found.iter().all(|one| one.id != acceptance.id)
+}
+
+fn has_result(found: &[Finding], check: &str) -> bool {
+    found.iter().any(|one| one.check == check && one.state != State::Unknown)
+}

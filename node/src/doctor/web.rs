@@ -1,0 +1,184 @@
+//! Fetches what a domain serves by HTTPS, as other servers and mail programs do: its MTA-STS policy, autoconfig and
+//! autodiscover.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use futures::future::join_all;
+use reqwest::{Certificate, StatusCode, redirect};
+use sterna_gateway::dns::Resolver;
+
+use super::finding::{Finding, State};
+use super::lookup::{addresses, unknown};
+use crate::http::types::DnsRecord;
+use crate::tls_policy::announcement;
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longest page; as long as a policy may be (RFC 8461 §3.3).
+const PAGE_OCTETS: usize = 64 * 1024;
+
+/// A page below a name of the domain.
+struct Page {
+    /// First label of its host.
+    label: &'static str,
+    path: &'static str,
+    /// Text in a right answer.
+    mark: &'static str,
+    /// What happens if it cannot be fetched.
+    consequence: &'static str,
+}
+
+const POLICY: &str = "mta-sts";
+
+const PAGES: [Page; 3] = [
+    Page {
+        label: POLICY,
+        path: "/.well-known/mta-sts.txt",
+        mark: "STSv1",
+        consequence: "other servers cannot read the policy",
+    },
+    Page {
+        label: "autoconfig",
+        path: "/mail/config-v1.1.xml",
+        mark: "<clientConfig",
+        consequence: "Thunderbird does not find its settings there",
+    },
+    Page {
+        label: "autodiscover",
+        path: "/autodiscover/autodiscover.json?Protocol=AutodiscoverV1",
+        mark: "autodiscover.xml",
+        consequence: "Outlook does not find its settings there",
+    },
+];
+
+/// Fetches pages from this installation.
+pub(super) struct WebClient<'a> {
+    pub(super) resolver: &'a Resolver,
+    /// PEM file with CA certificates that are trusted besides those of the system.
+    pub(super) authority: Option<&'a Path>,
+    /// 443, except in tests.
+    pub(super) port: u16,
+}
+
+impl WebClient<'_> {
+    /// Checks the pages for which the domain needs a CNAME among `wanted`.
+    pub(super) async fn check_pages(&self, domain: &str, wanted: &[DnsRecord]) -> Vec<Finding> {
+        let checks: Vec<_> = PAGES.iter().map(|page| self.check_page(page, domain, wanted)).collect();
+        join_all(checks).await.into_iter().flatten().collect()
+    }
+
+    /// Connects only to addresses of the installation: the owner of a domain must not direct requests elsewhere. A name
+    /// that does not lead here has its finding from the check of the zone.
+    async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
+        let host = format!("{}.{domain}", page.label);
+        let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;
+        let check = format!("https://{host}");
+        let found =
+            match tokio::try_join!(addresses(self.resolver, &host), addresses(self.resolver, &alias.value)) {
+                Ok((found, own)) => {
+                    found.into_iter().filter(|address| own.contains(address)).collect::<Vec<_>>()
+                }
+                Err(error) => return Some(unknown(domain, &check, &error)),
+            };
+        if found.is_empty() {
+            return None;
+        }
+        Some(self.judge(page, domain, wanted, &found).await)
+    }
+
+    async fn judge(&self, page: &Page, domain: &str, wanted: &[DnsRecord], at: &[IpAddr]) -> Finding {
+        let host = format!("{}.{domain}", page.label);
+        let finding = |state, text: String| Finding::new(domain, &format!("https://{host}"), state, text);
+        let is_right = |text: &str| {
+            let is_announced = || wanted.iter().any(|record| record.value == announcement(text));
+            text.contains(page.mark) && (page.label != POLICY || is_announced())
+        };
+        let reason = match tokio::time::timeout(FETCH_TIMEOUT, self.fetch(&host, page.path, at)).await {
+            Ok(Ok(text)) if is_right(&text) => return finding(State::Ok, "answers".into()),
+            Ok(Ok(_)) => "the answer is not that of this installation".to_owned(),
+            Ok(Err(error)) => error.root_cause().to_string(),
+            // Many routers do not let a machine reach its own public address.
+            Err(_) => return finding(State::Unknown, "no answer to this machine".into()),
+        };
+        // Errors about an expired certificate contain the current time.
+        let value = reason.replace(|one: char| one.is_ascii_digit(), "");
+        finding(State::Problem, format!("{reason}: {}", page.consequence)).with_values([value]).with_cure(
+            format!("check public.https and the firewall, and use a certificate that is valid for {host}"),
+        )
+    }
+
+    async fn fetch(&self, host: &str, path: &str, at: &[IpAddr]) -> anyhow::Result<String> {
+        let at: Vec<SocketAddr> = at.iter().map(|address| (*address, self.port).into()).collect();
+        let mut builder = reqwest::Client::builder().no_proxy().redirect(redirect::Policy::none());
+        if let Some(file) = self.authority {
+            let pem = std::fs::read(file).map_err(|error| anyhow::anyhow!("doctor.authority: {error}"))?;
+            builder = builder.tls_certs_merge(Certificate::from_pem_bundle(&pem)?);
+        }
+        let client = builder.resolve_to_addrs(host, &at).build()?;
+        let mut response = client.get(format!("https://{host}:{}{path}", self.port)).send().await?;
+        ensure!(response.status() == StatusCode::OK, "the server answers {}", response.status());
+        let mut body = Vec::new();
+        while let Some(part) = response.chunk().await? {
+            body.extend_from_slice(&part);
+            ensure!(body.len() <= PAGE_OCTETS, "the answer is too long");
+        }
+        String::from_utf8(body).context("the answer is no text")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::routing::get;
+    use hyper_util::rt::TokioIo;
+    use hyper_util::service::TowerToHyperService;
+    use sterna_gateway::dns::DnsConfig;
+    use sterna_gateway::net::ServerTls;
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    use super::*;
+    use crate::client_setup::{ClientSetup, router};
+    use crate::config::PublicSection;
+
+    const TEXT: &str = "version: STSv1\r\n";
+
+    async fn serve(listener: TcpListener, tls: ServerTls) {
+        let servers = PublicSection::default().mail_servers(&["mx.a.example".parse().expect("a name")]);
+        let routes = router(ClientSetup { servers, tls: None }).route(PAGES[0].path, get(async || TEXT));
+        while let Ok((socket, _)) = listener.accept().await {
+            let Ok(stream) = TlsAcceptor::from(tls.current_config()).accept(socket).await else { continue };
+            let service = TowerToHyperService::new(routes.clone());
+            tokio::spawn(
+                hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service),
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn pages_need_valid_certificate_and_own_content() {
+        let made = rcgen::generate_simple_self_signed(["*.a.example".to_owned()]).expect("a certificate");
+        let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+        let authority = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(authority.path(), &chain).expect("written");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let at = listener.local_addr().expect("bound");
+        tokio::spawn(serve(listener, ServerTls::from_pem(chain.as_bytes(), key.as_bytes()).expect("valid")));
+        let resolver =
+            Resolver::new(&DnsConfig { servers: vec![at], ..DnsConfig::default() }).expect("valid");
+        let client = WebClient { resolver: &resolver, authority: Some(authority.path()), port: at.port() };
+        let judge = async |page: &Page, domain: &str, policy: &str| {
+            let (name, value) = (format!("_mta-sts.{domain}"), announcement(policy));
+            let wanted = [DnsRecord { name, kind: "TXT".into(), ttl_seconds: 60, value, required: true }];
+            client.judge(page, domain, &wanted, &[at.ip()]).await
+        };
+        for page in &PAGES {
+            let (good, bad) = (judge(page, "a.example", TEXT).await, judge(page, "b.example", TEXT).await);
+            assert_eq!((good.state, bad.state), (State::Ok, State::Problem), "{good:?} {bad:?}");
+            assert!(bad.text.contains("certificate"), "{bad:?}");
+        }
+        assert_eq!(judge(&PAGES[0], "a.example", "another policy").await.state, State::Problem);
+    }
+}
