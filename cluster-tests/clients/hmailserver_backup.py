@@ -43,7 +43,7 @@ for name, action in (("Sort", {"Type": 4, "IMAPFolder": "sent items.R&-D"}), ("A
     add(rule, "RuleActions", "Action", **action)
 add_account("bob", Password="short", PasswordEncryption=0, ForwardEnabled=1, ForwardAddress="ann@old.test",
             ForwardKeepOriginal=0)
-add_account("cid", Password=hashlib.md5(b"old").hexdigest(), PasswordEncryption=2, Active=0)
+add_account("cid", Password="5e1f3c0a9b7d2468", PasswordEncryption=1, Active=0)
 add(domain, "Aliases", "Alias", Name="info@old.test", Value="ann@old.test", Active=1)
 add(domain, "Aliases", "Alias", Name="former@old.test", Value="ann@old.test", Active=0)
 team = add(domain, "DistributionLists", "DistributionList", Name="team@old.test", Active=1, RequiresAuth=0, ListMode=1)

@@ -10,9 +10,9 @@ USE postfix;
 CREATE TABLE mailbox (username varchar(255) NOT NULL, password varchar(255) NOT NULL, name varchar(255) NOT NULL,
     quota bigint NOT NULL, active tinyint(1) NOT NULL);
 CREATE TABLE alias (address varchar(255) NOT NULL, goto text NOT NULL, active tinyint(1) NOT NULL);
-INSERT INTO mailbox VALUES ('ann@postfixadmin.test', @bcrypt, @name, 1073741824, 1), ('bob@postfixadmin.test', @bcrypt, '', 0, 1),
+INSERT INTO mailbox VALUES ('ann@postfixadmin.test', MD5('correct horse'), @name, 1073741824, 1), ('bob@postfixadmin.test', @bcrypt, '', 0, 1),
     ('cid@postfixadmin.test', @bcrypt, '', 0, 1), ('gone@postfixadmin.test', @bcrypt, '', 0, 0),
-    ('old@postfixadmin.test', MD5('correct horse'), '', 0, 1);
+    ('old@postfixadmin.test', ENCRYPT('correct horse', 'ab'), '', 0, 1);
 INSERT INTO alias VALUES ('ann@postfixadmin.test', 'ann@postfixadmin.test,ann#postfixadmin.test@autoreply.postfixadmin.test', 1),
     ('bob@postfixadmin.test', 'bob@postfixadmin.test,far@elsewhere.test', 1), ('cid@postfixadmin.test', 'far@elsewhere.test', 1),
     ('gone@postfixadmin.test', 'gone@postfixadmin.test', 1), ('former@postfixadmin.test', 'ann@postfixadmin.test', 0),

@@ -206,7 +206,7 @@ fn hmailserver_backup_moves_in_after_killed_import() {
     );
     for warning in [
         "ann@old.test: not imported: rule \"Archive\": it runs a function",
-        "cid@old.test has no password: it is stored with MD5",
+        "cid@old.test has no password: it is stored with Blowfish",
     ] {
         assert!(planned.stderr.contains(warning), "{}", planned.stderr);
     }

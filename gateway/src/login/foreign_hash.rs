@@ -1,5 +1,5 @@
-//! Password hashes of other mail servers: bcrypt, SHA-crypt, (salted) SHA and PBKDF2, in the forms of
-//! Dovecot, `crypt(3)`, LDAP and hMailServer. They are only verified; a successful login replaces them.
+//! Password hashes of other mail servers: bcrypt, SHA-crypt, MD5-crypt, (salted) SHA and MD5, and PBKDF2, in the
+//! forms of Dovecot, `crypt(3)`, LDAP and hMailServer. They are only verified; a successful login replaces them.
 
 use std::num::NonZeroU32;
 
@@ -7,8 +7,10 @@ use aws_lc_rs::{constant_time, digest, pbkdf2};
 use base64::Engine as _;
 use base64::alphabet::STANDARD as ALPHABET;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use md5::{Digest as _, Md5};
 use sha_crypt::{Sha256Params, Sha512Params};
 
+use super::md5_crypt;
 use crate::limits;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -18,6 +20,8 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// Rounds of SHA-crypt that its text does not name.
 const SHA_CRYPT_ROUNDS: u32 = 5000;
+
+const MD5_OCTETS: usize = 16;
 
 /// A hash that can be verified at an acceptable cost.
 pub(super) enum ForeignHash<'a> {
@@ -33,6 +37,12 @@ pub(super) enum ForeignHash<'a> {
         algorithm: &'static digest::Algorithm,
         octets: Vec<u8>,
     },
+    Md5Crypt {
+        salt: &'a str,
+        hash: &'a str,
+    },
+    /// As `Digest`.
+    Md5(Vec<u8>),
     /// SHA-256 of the salt, then the password.
     HMailServer {
         salt: Vec<u8>,
@@ -62,8 +72,16 @@ impl<'a> ForeignHash<'a> {
         if let Some((scheme, value)) = hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
             return Self::of_scheme(&scheme.to_ascii_uppercase(), value);
         }
-        let (kind, rest) = hash.strip_prefix('$')?.split_once('$')?;
+        // PostfixAdmin and hMailServer store MD5 without a prefix.
+        let Some(hash_of_kind) = hash.strip_prefix('$') else {
+            return Self::of_scheme("PLAIN-MD5.HEX", hash);
+        };
+        let (kind, rest) = hash_of_kind.split_once('$')?;
         match kind {
+            "1" => {
+                let (salt, hash) = rest.split_once('$')?;
+                (salt.len() <= 8 && hash.len() == 22).then_some(Self::Md5Crypt { salt, hash })
+            }
             "2" | "2a" | "2b" | "2x" | "2y" => {
                 let (cost, text) = rest.split_once('$')?;
                 let is_valid = text.len() == 53 && cost.parse::<u32>().ok()? <= limits::BCRYPT_COST;
@@ -105,7 +123,19 @@ impl<'a> ForeignHash<'a> {
             let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
             return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
         }
-        let (scheme, encoding) = scheme.split_once('.').unwrap_or((scheme, "B64"));
+        // Dovecot tells the encoding of MD5 by its length.
+        let is_hex = matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5") && value.len() == 2 * MD5_OCTETS;
+        let (scheme, encoding) =
+            scheme.split_once('.').unwrap_or((scheme, if is_hex { "HEX" } else { "B64" }));
+        let octets = match encoding {
+            "B64" | "BASE64" => BASE64.decode(value).ok()?,
+            "HEX" => hexadecimal(value)?,
+            _ => return None,
+        };
+        if matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5" | "SMD5") {
+            let is_valid = octets.len() == MD5_OCTETS || scheme == "SMD5" && octets.len() > MD5_OCTETS;
+            return is_valid.then_some(Self::Md5(octets));
+        }
         let (algorithm, is_salted) = match scheme {
             "SHA" | "SHA1" => (&digest::SHA1_FOR_LEGACY_USE_ONLY, false),
             "SSHA" => (&digest::SHA1_FOR_LEGACY_USE_ONLY, true),
@@ -113,11 +143,6 @@ impl<'a> ForeignHash<'a> {
             "SSHA256" => (&digest::SHA256, true),
             "SHA512" => (&digest::SHA512, false),
             "SSHA512" => (&digest::SHA512, true),
-            _ => return None,
-        };
-        let octets = match encoding {
-            "B64" | "BASE64" => BASE64.decode(value).ok()?,
-            "HEX" => hexadecimal(value)?,
             _ => return None,
         };
         let (length, digest) = (octets.len(), algorithm.output_len());
@@ -157,6 +182,13 @@ impl<'a> ForeignHash<'a> {
                 context.update(salt);
                 is_equal(context.finish().as_ref(), hash)
             }
+            Self::Md5Crypt { salt, hash } => {
+                is_equal(&md5_crypt::hash(password.as_bytes(), salt.as_bytes()), hash.as_bytes())
+            }
+            Self::Md5(octets) => {
+                let (hash, salt) = octets.split_at(MD5_OCTETS);
+                is_equal(&Md5::new().chain_update(password).chain_update(salt).finalize(), hash)
+            }
             Self::HMailServer { salt, hash } => {
                 let mut context = digest::Context::new(&digest::SHA256);
                 context.update(salt);
@@ -185,7 +217,13 @@ mod tests {
     use super::*;
 
     /// Hashes of `correct horse`, by `doveadm pw`, passlib and `sha256sum`.
-    const HASHES: [&str; 15] = [
+    const HASHES: [&str; 21] = [
+        "{MD5-CRYPT}$1$bV8A6QVv$wWD/aY42T31FHvJl/S.Sa0",
+        "$1$lW7aiXAT$zKkszLZTVO2XEcJ7hO.fj.",
+        "{PLAIN-MD5}3cb4e732631f47e6eb961f34554b7cde",
+        "3CB4E732631F47E6EB961F34554B7CDE",
+        "{LDAP-MD5}PLTnMmMfR+brlh80VUt83g==",
+        "{SMD5}ZRLSKUD9He96u99+R8MEfKQ04ok=",
         "{HMAILSERVER}a1b2c3f53816abfa76785de0abb150c1cf521a712988645480fb144ee17923cfd7c0ff",
         "{BLF-CRYPT}$2y$05$/H9uJurwirdKaIH9KOH0a.o81bjaLymLVRdec6kRdJqubKCtVVsYO",
         "$2y$05$/H9uJurwirdKaIH9KOH0a.o81bjaLymLVRdec6kRdJqubKCtVVsYO",
@@ -223,6 +261,8 @@ mod tests {
             "{PLAIN}correct horse",
             "$1$abc$def",
             "{SSHA}AAAA",
+            "{SMD5}AAAA",
+            "3cb4e732631f47e6",
             "{SSHA}L55TUjtiq8FBorTWAZ0jy6g129A=x",
             "{PBKDF2}$1$salt$4000000000$2fdc5206e1a5037820c04a7f319b058e94fb4181",
             "{PBKDF2}$1$salt$1000$zz",

@@ -265,7 +265,6 @@ fn password(attributes: &Attributes) -> Password {
         _ if text.is_empty() => Password::Unusable("it had none"),
         0 => Password::Plain(Secret::new(text)),
         1 => Password::Unusable("it is stored with Blowfish: set a new one"),
-        2 => Password::Unusable("it is stored with MD5: set a new one"),
         3 => Password::Hash(Secret::new(format!("{{HMAILSERVER}}{text}"))),
         _ => Password::Hash(Secret::new(text)),
     }
