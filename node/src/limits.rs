@@ -73,6 +73,12 @@ pub const IMAP_SORT_CRITERIA: usize = 16;
 /// From this number of messages on, SORT and THREAD compute their result on a thread of its own, so that they do
 /// not delay other sessions.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
+/// Memory of a node for the values by which SEARCH, SORT and THREAD compare messages.
+pub const IMAP_COLUMN_CACHE_OCTETS: u64 = 64 << 20;
+/// Maximum of that for one value of one mailbox: the subjects of about half a million messages.
+pub const IMAP_COLUMN_OCTETS: usize = 32 << 20;
+/// Values that no command has used for this long are evicted.
+pub const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
 /// Replies that THREAD follows upwards before it joins two threads, to find loops. Below a longer chain the second
 /// thread stays separate.
 pub const IMAP_THREAD_DEPTH: usize = 1_000;

@@ -101,6 +101,7 @@ impl Node {
             config,
             teacher: None,
             recent,
+            columns: Default::default(),
         };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
         Self { context: Arc::new(context), listener, password }

@@ -9,6 +9,7 @@ use sterna_storage::bodies::BodyStore;
 use sterna_storage::directory::Directory;
 use sterna_storage::mailstore::MailStore;
 
+use super::columns::ColumnCache;
 use super::config::ImapConfig;
 use super::session::recent::RecentMarks;
 
@@ -34,6 +35,8 @@ pub struct ImapContext {
     pub teacher: Option<Teacher>,
     /// Which messages were not reported to any IMAP4rev1 session yet.
     pub recent: RecentMarks,
+    /// Values of messages for SEARCH, SORT and THREAD.
+    pub columns: ColumnCache,
 }
 
 impl ImapContext {

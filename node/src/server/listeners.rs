@@ -378,6 +378,7 @@ fn bind_imap(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyho
         config: settings,
         teacher,
         recent: RecentMarks::default(),
+        columns: imap::ColumnCache::default(),
     });
     let tls = TlsMode::ImplicitTls(tls);
     for (name, addresses, mode) in

@@ -103,6 +103,7 @@ impl Node {
             config,
             teacher: None,
             recent,
+            columns: Default::default(),
         };
         let context = Arc::new(context);
         let address = listen(Arc::clone(&context)).await;

@@ -19,7 +19,7 @@ pub use documents::documents;
 pub(super) use folding::has_no_width;
 pub use header_text::{push_header, push_part_names};
 pub use html_text::displayed_text;
-pub use needle::Needle;
+pub use needle::{Needle, push_address};
 pub use part_text::{PartText, Region, RegionKind, regions};
 pub use text_needle::{TextMatch, TextNeedle};
 

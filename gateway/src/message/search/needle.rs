@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use icu_normalizer::ComposingNormalizerBorrowed;
 use memchr::memmem;
 
-use crate::message::address::{HeaderAddress, HeaderText};
+use crate::message::address::HeaderAddress;
 use crate::message::{encoded_word, header};
 
 /// The text to find. An ASCII needle is compared ignoring ASCII case, any other by Unicode lower case.
@@ -81,31 +81,21 @@ impl Needle {
         self.is_in(&encoded_word::decode(value))
     }
 
-    /// Returns whether a field of ENVELOPE contains the needle; `false` if the field is absent.
-    pub fn is_in_text(&self, text: Option<&HeaderText<'_>>) -> bool {
-        text.is_some_and(|value| self.is_in_value(value))
-    }
-
-    /// Returns whether an address of an ENVELOPE field contains the needle, in its name or as `mailbox@host`.
-    pub fn is_in_addresses(&self, list: &[HeaderAddress<'_>]) -> bool {
-        let mut line = Vec::new();
-        list.iter().any(|entry| {
-            line.clear();
-            line.extend_from_slice(entry.name.as_deref().unwrap_or_default());
-            line.extend_from_slice(b" <");
-            line.extend_from_slice(entry.mailbox.as_deref().unwrap_or_default());
-            line.push(b'@');
-            line.extend_from_slice(entry.host.as_deref().unwrap_or_default());
-            line.push(b'>');
-            self.is_in_value(&line)
-        })
-    }
-
     /// Returns whether the header section has a field with that name and the needle in its value. With an
     /// empty needle it is enough that the field exists.
     pub fn is_in_field(&self, section: &[u8], name: &str) -> bool {
         header::fields(section).filter(|field| field.is(name)).any(|field| self.is_in_value(&field.text()))
     }
+}
+
+/// Appends an address in the form in which it is searched: `name <mailbox@host>`.
+pub fn push_address(line: &mut Vec<u8>, entry: &HeaderAddress<'_>) {
+    line.extend_from_slice(entry.name.as_deref().unwrap_or_default());
+    line.extend_from_slice(b" <");
+    line.extend_from_slice(entry.mailbox.as_deref().unwrap_or_default());
+    line.push(b'@');
+    line.extend_from_slice(entry.host.as_deref().unwrap_or_default());
+    line.push(b'>');
 }
 
 #[cfg(test)]
@@ -126,9 +116,11 @@ mod tests {
         assert!(!Needle::new("").is_in_field(section, "x-b"));
         let envelope =
             Summary::from_message(b"From: =?utf-8?q?J=C3=BCrgen?= <j@x.org>\r\n\r\n").envelope.from;
-        assert!(Needle::new("JÜRGEN").is_in_addresses(&envelope));
-        assert!(Needle::new("j@X.org").is_in_addresses(&envelope));
-        assert!(!Needle::new("y.org").is_in_addresses(&envelope));
+        let mut line = Vec::new();
+        push_address(&mut line, &envelope[0]);
+        assert!(Needle::new("JÜRGEN").is_in_value(&line));
+        assert!(Needle::new("j@X.org").is_in_value(&line));
+        assert!(!Needle::new("y.org").is_in_value(&line));
     }
 
     #[test]

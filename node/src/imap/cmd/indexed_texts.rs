@@ -61,7 +61,7 @@ impl IndexedTexts {
         for message in known.messages_in(open) {
             // Yield to the node's other sessions.
             tokio::task::consume_budget().await;
-            compiled.decide(message, self.of(message.uid).as_deref(), found, &mut undecided);
+            compiled.decide(message, (&[], self.of(message.uid).as_deref()), found, &mut undecided);
         }
         undecided
     }

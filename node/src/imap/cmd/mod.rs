@@ -7,6 +7,7 @@ mod append;
 mod binary;
 mod catenate;
 mod close;
+mod column_loader;
 pub(crate) mod context;
 mod copy;
 mod create;

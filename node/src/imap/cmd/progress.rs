@@ -23,6 +23,16 @@ impl Progress {
 
     /// Counts a message, and reports the progress if that is due.
     pub(super) async fn advance(&mut self, call: &mut CommandContext<'_>) -> CommandResult<()> {
+        self.advance_by(call, 1).await
+    }
+
+    /// The same for one or more messages.
+    pub(super) async fn advance_by(
+        &mut self,
+        call: &mut CommandContext<'_>,
+        messages: u64,
+    ) -> CommandResult<()> {
+        self.done += messages - 1;
         if self.count(Instant::now()) {
             write(call.out.buffer, call.tag, (self.done, self.goal));
             call.out.flush().await?;

@@ -105,7 +105,7 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
     for message in known.messages() {
         // Yield to the node's other sessions.
         tokio::task::consume_budget().await;
-        compiled.decide(message, None, &mut found, &mut open);
+        compiled.decide(message, (&[], None), &mut found, &mut open);
     }
     if !open.is_empty() {
         let source =

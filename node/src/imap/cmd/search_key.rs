@@ -1,5 +1,5 @@
-//! Search keys, evaluated on the cheapest data first: the view, then the record, the summary, the header, the
-//! text. Until its data is loaded, a key is neither true nor false, and the search is decided as soon as its
+//! Search keys, evaluated on the cheapest data first: the view, then columns, the record, the summary, the header,
+//! the text. Until its data is loaded, a key is neither true nor false, and the search is decided as soon as its
 //! result no longer depends on such keys.
 
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use sterna_storage::types::{Keyword, ModSeq, SystemFlag, Timestamp, Uid, UidSet}
 use super::object_id;
 use crate::imap::codec::command::SearchKey;
 use crate::imap::codec::sequence_set::SequenceSet;
+use crate::imap::columns::{ColumnKind, EnvelopeField, number_of, texts_of};
 use crate::imap::session::Selected;
 
 /// A compiled key.
@@ -61,18 +62,6 @@ impl Days {
             Self::Since(limit) => day >= limit,
         }
     }
-}
-
-/// Header fields that every message's summary contains.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum EnvelopeField {
-    From,
-    To,
-    Cc,
-    Bcc,
-    Subject,
-    MessageId,
-    InReplyTo,
 }
 
 /// A text to search for in the message.
@@ -173,16 +162,17 @@ impl CompiledSearch {
         }
     }
 
-    /// Evaluates the search on the view and, if the index covers the message, on its `texts`. Adds the message to
-    /// `found` if it matches, and to `undecided` if more data is needed.
+    /// Evaluates the search on the view, on the message's `values` in columns and, if the index covers it, on its
+    /// `texts`. Adds the message to `found` if it matches, and to `undecided` if more data is needed.
     pub(super) fn decide(
         &self,
         message: MessageEntry<'_>,
-        texts: Option<&[bool]>,
+        (values, texts): (&[ColumnValue<'_>], Option<&[bool]>),
         found: &mut UidSet,
         undecided: &mut UidSet,
     ) {
-        let evidence = KnownData { message, record: None, summary: None, header: None, fields: None, texts };
+        let evidence =
+            KnownData { message, values, record: None, summary: None, header: None, fields: None, texts };
         match self.key.matches(&evidence) {
             Some(true) => found.insert(message.uid),
             Some(false) => {}
@@ -226,10 +216,14 @@ impl CompiledSearch {
     }
 }
 
+/// The value of a message in a column.
+pub(super) type ColumnValue<'c> = (ColumnKind, &'c [u8]);
+
 /// Data of one message that is known so far.
 #[derive(Clone, Copy)]
 pub(super) struct KnownData<'e> {
     pub(super) message: MessageEntry<'e>,
+    pub(super) values: &'e [ColumnValue<'e>],
     pub(super) record: Option<&'e MessageMetadata>,
     pub(super) summary: Option<&'e Summary<'e>>,
     pub(super) header: Option<&'e [u8]>,
@@ -239,7 +233,48 @@ pub(super) struct KnownData<'e> {
     pub(super) texts: Option<&'e [bool]>,
 }
 
+impl KnownData<'_> {
+    fn value(&self, kind: ColumnKind) -> Option<&[u8]> {
+        self.values.iter().find(|(known, _)| *known == kind).map(|(_, value)| *value)
+    }
+
+    fn internal_date(&self) -> Option<Timestamp> {
+        let in_column = self.value(ColumnKind::ARRIVAL).map(|value| Timestamp::from_millis(number_of(value)));
+        in_column.or_else(|| Some(self.record?.internal_date))
+    }
+
+    fn size_octets(&self) -> Option<u64> {
+        let in_column = self.value(ColumnKind::SIZE).map(|value| number_of(value).cast_unsigned());
+        in_column.or_else(|| Some(self.record?.size_octets))
+    }
+
+    fn field_contains(&self, field: EnvelopeField, needle: &Needle) -> Option<bool> {
+        let contains = |value: &[u8]| texts_of(value).any(|text| needle.is_in_value(text));
+        self.value(ColumnKind::Field(field)).map(contains).or_else(|| {
+            let mut value = Vec::new();
+            field.write(self.summary?, &mut value);
+            Some(contains(&value))
+        })
+    }
+}
+
 impl Key {
+    /// Adds the columns that decide parts of the key.
+    pub(super) fn add_columns(&self, kinds: &mut Vec<ColumnKind>) {
+        let kind = match self {
+            Self::Internal(_) | Self::Between(..) => ColumnKind::ARRIVAL,
+            Self::Larger(_) | Self::Smaller(_) => ColumnKind::SIZE,
+            Self::Envelope(field, _) => ColumnKind::Field(*field),
+            Self::Not(key) => return key.add_columns(kinds),
+            Self::Or(left, right) => return [left, right].iter().for_each(|key| key.add_columns(kinds)),
+            Self::And(keys) => return keys.iter().for_each(|key| key.add_columns(kinds)),
+            _ => return,
+        };
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
+        }
+    }
+
     /// Returns whether the message matches; `None` if the data known so far does not decide it.
     pub(super) fn matches(&self, of: &KnownData<'_>) -> Option<bool> {
         Some(match self {
@@ -251,8 +286,8 @@ impl Key {
             Self::System(flag) => of.message.flags.contains(*flag),
             Self::Keyword(keyword) => of.message.flags.keywords.contains(keyword),
             Self::ModSeq(least) => of.message.modseq >= *least,
-            Self::Internal(days) => days.contain(Day::from_timestamp(of.record?.internal_date)),
-            Self::Between(first, last) => (*first..=*last).contains(&of.record?.internal_date.as_millis()),
+            Self::Internal(days) => days.contain(Day::from_timestamp(of.internal_date()?)),
+            Self::Between(first, last) => (*first..=*last).contains(&of.internal_date()?.as_millis()),
             Self::Saved(days) => days.contain(Day::from_timestamp(of.record?.save_date)),
             Self::EmailId(id) => {
                 let record = of.record?;
@@ -261,10 +296,10 @@ impl Key {
                     object_id::email(record, local_header) == *id
                 }
             }
-            Self::Larger(octets) => of.record?.size_octets > *octets,
-            Self::Smaller(octets) => of.record?.size_octets < *octets,
+            Self::Larger(octets) => of.size_octets()? > *octets,
+            Self::Smaller(octets) => of.size_octets()? < *octets,
             Self::Sent(days) => sent_day(of.summary?).is_some_and(|day| days.contain(day)),
-            Self::Envelope(field, needle) => is_in_envelope(*field, needle, of.summary?),
+            Self::Envelope(field, needle) => of.field_contains(*field, needle)?,
             Self::Field(number) => of.fields?.get(*number).copied().unwrap_or(false),
             Self::Text(number) => of.texts?.get(*number).copied().unwrap_or(false),
             Self::Not(key) => !key.matches(of)?,
@@ -302,19 +337,6 @@ fn all(answers: impl Iterator<Item = Option<bool>>) -> Option<bool> {
 fn sent_day(summary: &Summary<'_>) -> Option<Day> {
     let day = date::day(summary.envelope.date.as_deref()?)?;
     Day::new(day.year, day.month, day.day)
-}
-
-fn is_in_envelope(field: EnvelopeField, needle: &Needle, summary: &Summary<'_>) -> bool {
-    let envelope = &summary.envelope;
-    match field {
-        EnvelopeField::From => needle.is_in_addresses(&envelope.from),
-        EnvelopeField::To => needle.is_in_addresses(&envelope.to),
-        EnvelopeField::Cc => needle.is_in_addresses(&envelope.cc),
-        EnvelopeField::Bcc => needle.is_in_addresses(&envelope.bcc),
-        EnvelopeField::Subject => needle.is_in_text(envelope.subject.as_ref()),
-        EnvelopeField::MessageId => needle.is_in_text(envelope.message_id.as_ref()),
-        EnvelopeField::InReplyTo => needle.is_in_text(envelope.in_reply_to.as_ref()),
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Finds the messages that match a search: by the search index, and by reading what that does not cover.
+//! Finds the messages that match a search: by the search index and by columns, and by reading what those do not
+//! cover.
 
 use futures::StreamExt as _;
 use sterna_gateway::message::search::TextMatch;
@@ -7,6 +8,7 @@ use sterna_gateway::search::{MessageText, TextSection};
 use sterna_storage::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage::types::UidSet;
 
+use super::column_loader::{ColumnLoader, Coverage};
 use super::context::CommandContext;
 use super::indexed_texts::IndexedTexts;
 use super::message_loader::{LoadedMessage, MessageLoader, RequiredData, runs};
@@ -26,6 +28,8 @@ pub(super) async fn match_in_store(
 ) -> CommandResult<()> {
     let indexed = IndexedTexts::look_up(source, compiled, open).await?;
     let open = &indexed.decide(compiled, known, open, found).await;
+    let loader = ColumnLoader { source, known, coverage: Coverage::BestEffort };
+    let open = &match_in_columns((loader, call.as_deref_mut()), (compiled, &indexed), open, found).await?;
     let reads_texts = !compiled.texts.is_empty() && !indexed.covers(open);
     let wanted = RequiredData { records: true, summaries: compiled.summaries || reads_texts };
     let reads_octets = compiled.headers || reads_texts;
@@ -58,6 +62,35 @@ pub(super) async fn match_in_store(
     Ok(())
 }
 
+/// Adds to `found` the messages that match as far as columns decide it. Returns those that remain undecided.
+async fn match_in_columns(
+    (loader, call): (ColumnLoader<'_>, Option<&mut CommandContext<'_>>),
+    (compiled, indexed): (&CompiledSearch, &IndexedTexts),
+    open: &UidSet,
+    found: &mut UidSet,
+) -> CommandResult<UidSet> {
+    let mut kinds = Vec::new();
+    compiled.key.add_columns(&mut kinds);
+    if kinds.is_empty() || open.is_empty() {
+        return Ok(open.clone());
+    }
+    let (columns, _held) = loader.load(call, &kinds, open).await?;
+    let mut cursors: Vec<_> = columns.iter().map(|column| column.entries(open).peekable()).collect();
+    let (mut values, mut undecided) = (Vec::new(), UidSet::new());
+    for message in loader.known.messages_in(open) {
+        // Yield to the node's other sessions.
+        tokio::task::consume_budget().await;
+        values.clear();
+        for ((kind, column), cursor) in kinds.iter().zip(&columns).zip(&mut cursors) {
+            while cursor.next_if(|(_, uid)| *uid < message.uid).is_some() {}
+            let entry = cursor.next_if(|(_, uid)| *uid == message.uid);
+            values.extend(entry.map(|(at, _)| (*kind, column.value(at))));
+        }
+        compiled.decide(message, (&values, indexed.of(message.uid).as_deref()), found, &mut undecided);
+    }
+    Ok(undecided)
+}
+
 /// A message that may match, with the data known without reading its octets.
 struct Candidate<'f> {
     message: MessageEntry<'f>,
@@ -84,7 +117,15 @@ impl<'f> Candidate<'f> {
 
     fn evidence(&self) -> KnownData<'_> {
         let (message, record, summary) = (self.message, Some(self.record), self.summary.as_ref());
-        KnownData { message, record, summary, header: None, fields: None, texts: self.texts.as_deref() }
+        KnownData {
+            message,
+            values: &[],
+            record,
+            summary,
+            header: None,
+            fields: None,
+            texts: self.texts.as_deref(),
+        }
     }
 }
 

@@ -4,27 +4,10 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use sterna_storage::types::Uid;
-
 use crate::imap::codec::sort::ThreadAlgorithm;
 use crate::imap::codec::writer;
+use crate::imap::columns::ThreadMessage;
 use crate::limits::IMAP_THREAD_DEPTH;
-
-/// What threading needs to know of a message.
-#[derive(Debug, Clone)]
-pub(super) struct ThreadMessage {
-    pub(super) uid: Uid,
-    /// Sent date in milliseconds.
-    pub(super) sent: i64,
-    /// Hash of the base subject; `None` if that is empty.
-    pub(super) subject: Option<u64>,
-    /// Whether the subject is that of a reply or a forwarded message.
-    pub(super) is_reply: bool,
-    /// Hash of the message's identifier.
-    pub(super) id: Option<u64>,
-    /// Hashes of the identifiers that it refers to, oldest first.
-    pub(super) references: Box<[u64]>,
-}
 
 /// No node.
 const NONE: u32 = u32::MAX;

@@ -23,7 +23,7 @@ pub struct SortCriterion {
 }
 
 /// `sort-key`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SortKey {
     /// Internal date.
     Arrival,

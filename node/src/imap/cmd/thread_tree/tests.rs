@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use sterna_storage::types::Uid;
 
 use super::*;
 

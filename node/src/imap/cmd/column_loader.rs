@@ -1,0 +1,213 @@
+//! Returns the columns that a command needs: from the node's cache, completed from records and summaries.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use sterna_gateway::message::{Section, Summary, references};
+use sterna_gateway::net::Reservation;
+use sterna_storage::mailstore::Snapshot;
+use sterna_storage::types::{MailboxKey, Uid, UidSet};
+
+use super::context::CommandContext;
+use super::message_loader::{LoadedMessage, LoadedSummary, MessageLoader, RequiredData, runs};
+use super::progress::Progress;
+use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
+use crate::imap::response::{CommandError, CommandResult, StatusResponse};
+use crate::limits;
+
+/// A cached column is completed only for a command that needs at least this part of it: completing copies it.
+const MIN_SHARE: u64 = 16;
+
+/// How complete the columns must be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Coverage {
+    /// They have every wanted message that still exists. Fails if memory is short.
+    Whole,
+    /// They have as many as fit into the cache and into free memory.
+    BestEffort,
+}
+
+/// Loads columns of one mailbox.
+pub(super) struct ColumnLoader<'c> {
+    pub(super) source: MessageLoader<'c>,
+    /// The messages that the client knows.
+    pub(super) known: &'c Snapshot,
+    pub(super) coverage: Coverage,
+}
+
+/// A column while messages are added to it.
+struct Extension {
+    key: ColumnKey,
+    base: Arc<Column>,
+    added: Column,
+    /// Whether the result replaces the cached column.
+    is_cached: bool,
+}
+
+impl ColumnLoader<'_> {
+    /// Returns a column of each kind, and the memory that new ones take. Reports the progress to the client of `call`.
+    pub(super) async fn load(
+        &self,
+        mut call: Option<&mut CommandContext<'_>>,
+        kinds: &[ColumnKind],
+        wanted: &UidSet,
+    ) -> CommandResult<(Vec<Arc<Column>>, Reservation)> {
+        let mut held = self.source.context.budget.empty_reservation();
+        let mut columns: Vec<Extension> = kinds.iter().map(|kind| self.cached(*kind, wanted)).collect();
+        let missing = self.missing(&columns, wanted);
+        let summaries = kinds.iter().any(|kind| kind.needs_summary());
+        let mut progress = Progress::new(missing.len());
+        for run in runs(self.known, &missing) {
+            let messages = self.source.read(&run, RequiredData { records: true, summaries }).await?;
+            self.add(&mut columns, &messages, summaries).await?;
+            if let Some(call) = call.as_deref_mut() {
+                progress.advance_by(call, messages.len() as u64).await?;
+            }
+            let octets = columns.iter().map(Extension::peak_octets).sum();
+            if self.coverage == Coverage::Whole {
+                grow(&mut held, octets).await?;
+            } else if held.grow_to(octets, Duration::ZERO).await.is_err() {
+                return Ok((columns.into_iter().map(|column| column.base).collect(), held));
+            } else if columns.iter().any(Extension::is_full) {
+                break;
+            }
+        }
+        let mut finished = Vec::with_capacity(columns.len());
+        for column in columns {
+            finished.push(self.finish(column).await?);
+        }
+        Ok((finished, held))
+    }
+
+    fn cached(&self, kind: ColumnKind, wanted: &UidSet) -> Extension {
+        let MessageLoader { context, account, mailbox } = self.source;
+        let mailbox = MailboxKey { account, mailbox };
+        let key = ColumnKey { mailbox, uid_validity: self.known.uid_validity, kind };
+        let mut base = context.columns.get(&key);
+        let is_cached = wanted.len() * MIN_SHARE >= base.len() as u64;
+        if !is_cached && self.coverage == Coverage::Whole && !base.covers(wanted) {
+            base = Arc::default();
+        }
+        Extension { key, base, added: Column::default(), is_cached }
+    }
+
+    /// Returns the messages to read.
+    fn missing(&self, columns: &[Extension], wanted: &UidSet) -> UidSet {
+        let is_useless = |column: &Extension| !column.is_cached || column.is_full();
+        if columns.iter().all(|column| column.base.covers(wanted))
+            || self.coverage == Coverage::BestEffort && columns.iter().any(is_useless)
+        {
+            return UidSet::new();
+        }
+        let covered = columns.iter().fold(wanted.clone(), |set, column| column.base.covered(&set));
+        self.known
+            .messages_in(wanted)
+            .map(|message| message.uid)
+            .filter(|uid| !covered.contains(*uid))
+            .collect()
+    }
+
+    /// Adds each message that still exists to the columns that lack it.
+    async fn add(
+        &self,
+        columns: &mut [Extension],
+        messages: &[LoadedMessage],
+        summaries: bool,
+    ) -> CommandResult<()> {
+        let hashes = &self.source.context.columns.hashes;
+        let mut stored = Vec::with_capacity(messages.len());
+        for message in messages {
+            let Some(record) = &message.record else { continue };
+            match summaries {
+                true => {
+                    stored.extend(self.source.summary(message).await?.map(|one| (message, record, Some(one))))
+                }
+                false => stored.push((message, record, None)),
+            }
+        }
+        let mut parsed = Vec::with_capacity(stored.len());
+        for (message, record, summary) in &stored {
+            parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
+        }
+        // Summaries of older releases lack the references: read them from the header.
+        let needs_references = columns.iter().any(|column| column.key.kind == ColumnKind::Thread);
+        let is_old = |summary: &Summary<'_>| needs_references && summary.references.is_none();
+        let old = parsed.iter().filter(|(_, _, summary)| summary.as_ref().is_some_and(is_old));
+        let mut readers = self.source.octets(old.map(|(message, ..)| *message), None);
+        for (_, record, summary) in &parsed {
+            // Data already in memory is never waited for, so yield to the node's other sessions here.
+            tokio::task::consume_budget().await;
+            let (summary, mut from_header) = (summary.as_ref(), None);
+            if let Some(summary) = summary.filter(|summary| is_old(summary))
+                && let Some(reader) = readers.next().await
+            {
+                let reader = reader?;
+                let prefix = u64::from(record.local_header_octets);
+                let range = Section::Header.range(&summary.structure, prefix).unwrap_or(0..0);
+                let end = range.end.min(limits::IMAP_HEADER_OCTETS).min(reader.len());
+                let header = reader.read_all(range.start.min(end)..end).await?;
+                from_header = Some(references::from_header(&header, &summary.envelope));
+            }
+            let references = from_header.as_deref().or_else(|| summary?.references.as_deref());
+            let from = ValueSource { record, summary, references: references.unwrap_or_default(), hashes };
+            for column in columns.iter_mut().filter(|column| !column.base.contains(record.uid)) {
+                column.added.push(record.uid, |out| column.key.kind.write(from, out));
+            }
+        }
+        Ok(())
+    }
+
+    /// Merges the new messages into the column, drops expunged ones, and caches the result.
+    async fn finish(&self, column: Extension) -> CommandResult<Arc<Column>> {
+        let Extension { key, base, added, is_cached } = column;
+        if added.len() == 0 {
+            return Ok(base);
+        }
+        let (known, messages) = (self.known.clone(), base.len() + added.len());
+        let merged = offloaded(messages, move || {
+            // Another session may have added messages that this client does not know yet.
+            let keep = |uid: Uid| uid.get() >= known.uid_next || known.by_uid(uid).is_some();
+            Arc::new(base.merged(keep, &added, matches!(key.kind, ColumnKind::Sort(_))))
+        });
+        let merged = merged.await?;
+        if is_cached {
+            self.source.context.columns.insert(key, &merged);
+        }
+        Ok(merged)
+    }
+}
+
+impl Extension {
+    /// Returns the memory that is needed while the merged column is built, beside the cached one.
+    fn peak_octets(&self) -> usize {
+        let sorting = (self.base.len() + self.added.len()) * 5 * size_of::<u32>();
+        if self.added.len() == 0 { 0 } else { self.base.octets() + 2 * self.added.octets() + sorting }
+    }
+
+    /// Whether the merged column may not fit into the cache after another batch.
+    fn is_full(&self) -> bool {
+        self.base.octets() + self.added.octets() > limits::IMAP_COLUMN_OCTETS / 4 * 3
+    }
+}
+
+/// Enlarges a reservation, or fails with the response for the client.
+pub(super) async fn grow(held: &mut Reservation, octets: usize) -> CommandResult<()> {
+    held.grow_to(octets, limits::IMAP_BUDGET_TIMEOUT).await.map_err(|_| {
+        CommandError::from(StatusResponse::no(
+            "UNAVAILABLE",
+            "The server is short of memory; try again later",
+        ))
+    })
+}
+
+/// Computes something for this many messages: for many on a thread of its own.
+pub(super) async fn offloaded<T: Send + 'static>(
+    messages: usize,
+    compute: impl FnOnce() -> T + Send + 'static,
+) -> CommandResult<T> {
+    if messages < limits::IMAP_OFFLOAD_MESSAGES {
+        return Ok(compute());
+    }
+    Ok(tokio::task::spawn_blocking(compute).await.map_err(std::io::Error::other)?)
+}

@@ -1,0 +1,57 @@
+//! Cache of columns, limited by memory.
+
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use moka::policy::EvictionPolicy;
+use moka::sync::Cache;
+use sterna_storage::types::MailboxKey;
+
+use super::column::Column;
+use super::kind::ColumnKind;
+use crate::limits::{IMAP_COLUMN_CACHE_OCTETS, IMAP_COLUMN_IDLE, IMAP_COLUMN_OCTETS};
+
+/// Memory of a cache entry without its values.
+const ENTRY_OCTETS: usize = 512;
+
+/// Identifies a column. Within one UIDVALIDITY a UID always names the same message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(in crate::imap) struct ColumnKey {
+    pub(in crate::imap) mailbox: MailboxKey,
+    pub(in crate::imap) uid_validity: u32,
+    pub(in crate::imap) kind: ColumnKind,
+}
+
+/// The columns that the sessions of this node have used lately.
+pub struct ColumnCache {
+    columns: Cache<ColumnKey, Arc<Column>>,
+    /// Hashes identifiers and subjects for THREAD. Its keys are random, so that no message can be written to collide
+    /// with another. Among a million messages with ten references each, two different identifiers are equal with a
+    /// probability of one in 300,000.
+    pub(in crate::imap) hashes: RandomState,
+}
+
+impl Default for ColumnCache {
+    fn default() -> Self {
+        let columns = Cache::builder()
+            .max_capacity(IMAP_COLUMN_CACHE_OCTETS)
+            .weigher(|_, column: &Arc<Column>| (ENTRY_OCTETS + column.octets()) as u32)
+            .eviction_policy(EvictionPolicy::lru())
+            .time_to_idle(IMAP_COLUMN_IDLE);
+        Self { columns: columns.build(), hashes: RandomState::new() }
+    }
+}
+
+impl ColumnCache {
+    /// Returns the column; an empty one if it is not cached.
+    pub(in crate::imap) fn get(&self, key: &ColumnKey) -> Arc<Column> {
+        self.columns.get(key).unwrap_or_default()
+    }
+
+    /// Caches a column, unless it is too large.
+    pub(in crate::imap) fn insert(&self, key: ColumnKey, column: &Arc<Column>) {
+        if column.octets() <= IMAP_COLUMN_OCTETS {
+            self.columns.insert(key, Arc::clone(column));
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! One value of many messages, in the order of their UIDs.
+
+use std::ops::Range;
+
+use sterna_storage::types::{Uid, UidSet};
+
+/// Values of some messages of a mailbox. It may lack messages, and have expunged ones.
+#[derive(Debug, Default)]
+pub(in crate::imap) struct Column {
+    /// Ascending.
+    uids: Vec<Uid>,
+    /// All values in one buffer, and the end of each.
+    values: Vec<u8>,
+    ends: Vec<usize>,
+    /// For each message a number that compares like its value. Empty unless the column is for SORT.
+    ranks: Vec<u32>,
+}
+
+impl Column {
+    /// Adds a message with a higher UID than all others. `write` appends its value to the buffer.
+    pub(in crate::imap) fn push(&mut self, uid: Uid, write: impl FnOnce(&mut Vec<u8>)) {
+        write(&mut self.values);
+        self.uids.push(uid);
+        self.ends.push(self.values.len());
+    }
+
+    /// Returns the number of messages.
+    pub(in crate::imap) fn len(&self) -> usize {
+        self.uids.len()
+    }
+
+    /// Returns the memory that the column takes.
+    pub(in crate::imap) fn octets(&self) -> usize {
+        (self.uids.capacity() + self.ranks.capacity()) * size_of::<u32>()
+            + self.ends.capacity() * size_of::<usize>()
+            + self.values.capacity()
+    }
+
+    /// Returns the value at a position.
+    pub(in crate::imap) fn value(&self, at: usize) -> &[u8] {
+        &self.values[at.checked_sub(1).map_or(0, |before| self.ends[before])..self.ends[at]]
+    }
+
+    /// Returns the rank of the value at a position.
+    pub(in crate::imap) fn rank(&self, at: usize) -> u32 {
+        self.ranks[at]
+    }
+
+    /// Returns position and UID of the messages of a set that the column has, ascending.
+    pub(in crate::imap) fn entries<'c>(&'c self, set: &'c UidSet) -> impl Iterator<Item = (usize, Uid)> + 'c {
+        self.spans(set).flatten().map(|at| (at, self.uids[at]))
+    }
+
+    /// Returns the messages of a set that the column has.
+    pub(in crate::imap) fn covered(&self, set: &UidSet) -> UidSet {
+        if self.covers(set) { set.clone() } else { self.entries(set).map(|(_, uid)| uid).collect() }
+    }
+
+    /// Returns whether the column has all messages of a set.
+    pub(in crate::imap) fn covers(&self, set: &UidSet) -> bool {
+        self.spans(set).map(|span| span.len() as u64).sum::<u64>() == set.len()
+    }
+
+    /// Returns whether the column has this message.
+    pub(in crate::imap) fn contains(&self, uid: Uid) -> bool {
+        self.uids.binary_search(&uid).is_ok()
+    }
+
+    fn spans<'c>(&'c self, set: &'c UidSet) -> impl Iterator<Item = Range<usize>> + 'c {
+        let before = |is_before: &dyn Fn(&Uid) -> bool| self.uids.partition_point(is_before);
+        set.ranges().map(move |range| before(&|uid| uid < range.start())..before(&|uid| uid <= range.end()))
+    }
+
+    /// Returns a column with the messages of this one for which `keep` is true, and those of `added`, which are
+    /// others. With `is_ranked` both this column and the result have ranks.
+    pub(in crate::imap) fn merged(&self, keep: impl Fn(Uid) -> bool, added: &Self, is_ranked: bool) -> Self {
+        let mut merged = Self::default();
+        merged.uids.reserve_exact(self.len() + added.len());
+        merged.ends.reserve_exact(self.len() + added.len());
+        merged.values.reserve_exact(self.values.len() + added.values.len());
+        let mut kept = (0..self.len()).filter(|at| keep(self.uids[*at])).peekable();
+        let mut new = (0..added.len()).peekable();
+        // Former rank and new position of each message.
+        let mut order = Vec::new();
+        loop {
+            let is_next = |at: &usize| new.peek().is_none_or(|new| self.uids[*at] < added.uids[*new]);
+            let (from, at) = match kept.next_if(is_next) {
+                Some(at) => (self, at),
+                None => match new.next() {
+                    Some(at) => (added, at),
+                    None => break,
+                },
+            };
+            if is_ranked {
+                order.push((from.ranks.get(at).copied().unwrap_or(u32::MAX), merged.len() as u32));
+            }
+            merged.push(from.uids[at], |out| out.extend_from_slice(from.value(at)));
+        }
+        merged.ranks = merged.ranks_from(order);
+        merged
+    }
+
+    fn ranks_from(&self, mut order: Vec<(u32, u32)>) -> Vec<u32> {
+        let value = |(_, at): &(u32, u32)| self.value(*at as usize);
+        // The second sort finds the messages with a former rank in order, and compares each of them only once.
+        order.sort_unstable();
+        order.sort_by(|left, right| value(left).cmp(value(right)));
+        let mut ranks = vec![0; order.len()];
+        for (rank, equal) in (0..).zip(order.chunk_by(|left, right| value(left) == value(right))) {
+            equal.iter().for_each(|(_, at)| ranks[*at as usize] = rank);
+        }
+        ranks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn merged_columns_agree_with_a_map(
+            steps in prop::collection::vec((prop::collection::btree_map(1u32..40, "[ab]{0,3}", 0..12), 2u32..9), 1..6),
+        ) {
+            let (mut column, mut model) = (Column::default(), BTreeMap::new());
+            for (messages, divisor) in steps {
+                let keep = |uid: Uid| !uid.get().is_multiple_of(divisor);
+                model.retain(|uid, _| keep(*uid));
+                let mut added = Column::default();
+                for (uid, value) in messages {
+                    let uid = Uid::new(uid).expect("not 0");
+                    if !column.contains(uid) {
+                        added.push(uid, |out| out.extend_from_slice(value.as_bytes()));
+                        model.insert(uid, value);
+                    }
+                }
+                column = column.merged(keep, &added, true);
+                let all: Vec<_> = column.entries(&UidSet::all()).collect();
+                prop_assert_eq!(column.covered(&UidSet::all()), model.keys().copied().collect());
+                for (at, uid) in &all {
+                    prop_assert_eq!(column.value(*at), model[uid].as_bytes());
+                    for (other_at, other) in &all {
+                        prop_assert_eq!(column.rank(*at).cmp(&column.rank(*other_at)), model[uid].cmp(&model[other]));
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! The kinds of columns, and how each encodes the value of a message.
+
+use std::hash::{BuildHasher as _, RandomState};
+
+use sterna_gateway::message::address::HeaderAddress;
+use sterna_gateway::message::base_subject::BaseSubject;
+use sterna_gateway::message::collation::unicode_casemap;
+use sterna_gateway::message::search::push_address;
+use sterna_gateway::message::{Summary, date, encoded_word, references};
+use sterna_storage::mailstore::MessageMetadata;
+use sterna_storage::types::Uid;
+
+use crate::imap::codec::sort::SortKey;
+
+/// What the values of a column are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(in crate::imap) enum ColumnKind {
+    /// Values that sort as octets. Dates and sizes are read with [`number_of`].
+    Sort(SortKey),
+    /// The texts of a field as SEARCH sees them, read with [`texts_of`].
+    Field(EnvelopeField),
+    /// Read with [`ThreadMessage::decode`].
+    Thread,
+}
+
+/// Header fields that every message's summary contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(in crate::imap) enum EnvelopeField {
+    From,
+    To,
+    Cc,
+    Bcc,
+    Subject,
+    MessageId,
+    InReplyTo,
+}
+
+/// What the values of a message are made from.
+#[derive(Clone, Copy)]
+pub(in crate::imap) struct ValueSource<'m> {
+    pub(in crate::imap) record: &'m MessageMetadata,
+    pub(in crate::imap) summary: Option<&'m Summary<'m>>,
+    /// Identifiers that the message refers to, separated by spaces.
+    pub(in crate::imap) references: &'m str,
+    pub(in crate::imap) hashes: &'m RandomState,
+}
+
+impl ColumnKind {
+    /// The internal date, in milliseconds.
+    pub(in crate::imap) const ARRIVAL: Self = Self::Sort(SortKey::Arrival);
+    /// The size, in octets.
+    pub(in crate::imap) const SIZE: Self = Self::Sort(SortKey::Size);
+
+    /// Whether the record alone does not give the value.
+    pub(in crate::imap) fn needs_summary(self) -> bool {
+        self != Self::ARRIVAL && self != Self::SIZE
+    }
+
+    /// Appends the value of a message.
+    pub(in crate::imap) fn write(self, from: ValueSource<'_>, out: &mut Vec<u8>) {
+        let ValueSource { record, summary, .. } = from;
+        match self {
+            Self::ARRIVAL => push_number(out, record.internal_date.as_millis()),
+            Self::SIZE => push_number(out, i64::try_from(record.size_octets).unwrap_or(i64::MAX)),
+            Self::Sort(SortKey::Date) => push_number(out, sent_date(record, summary)),
+            Self::Sort(key) => out.extend_from_slice(sort_text(key, summary).as_bytes()),
+            Self::Field(field) => summary.into_iter().for_each(|summary| field.write(summary, out)),
+            Self::Thread => ThreadMessage::encode(from, out),
+        }
+    }
+}
+
+/// Writes a number so that its octets sort like the number.
+fn push_number(out: &mut Vec<u8>, number: i64) {
+    out.extend_from_slice(&(number ^ i64::MIN).to_be_bytes());
+}
+
+/// Returns the date or size with which a value begins.
+pub(in crate::imap) fn number_of(value: &[u8]) -> i64 {
+    i64::from_be_bytes(*value.first_chunk().expect("a number was written")) ^ i64::MIN
+}
+
+impl EnvelopeField {
+    /// Appends the text of the field, or of each of its addresses, each after its length.
+    pub(in crate::imap) fn write(self, summary: &Summary<'_>, out: &mut Vec<u8>) {
+        let envelope = &summary.envelope;
+        let (addresses, text): (&[HeaderAddress<'_>], _) = match self {
+            Self::From => (&envelope.from, None),
+            Self::To => (&envelope.to, None),
+            Self::Cc => (&envelope.cc, None),
+            Self::Bcc => (&envelope.bcc, None),
+            Self::Subject => (&[], envelope.subject.as_deref()),
+            Self::MessageId => (&[], envelope.message_id.as_deref()),
+            Self::InReplyTo => (&[], envelope.in_reply_to.as_deref()),
+        };
+        for address in addresses {
+            push_text(out, |out| push_address(out, address));
+        }
+        if let Some(text) = text {
+            push_text(out, |out| out.extend_from_slice(text));
+        }
+    }
+}
+
+fn push_text(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    out.extend_from_slice(&[0; 4]);
+    let start = out.len();
+    write(out);
+    let length = (out.len() - start) as u32;
+    out[start - 4..start].copy_from_slice(&length.to_le_bytes());
+}
+
+/// Returns the texts in the value of a field.
+pub(in crate::imap) fn texts_of(mut value: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (length, rest) = value.split_first_chunk()?;
+        let text;
+        (text, value) = rest.split_at(u32::from_le_bytes(*length) as usize);
+        Some(text)
+    })
+}
+
+/// What threading needs to know of a message.
+#[derive(Debug, Clone)]
+pub(in crate::imap) struct ThreadMessage {
+    pub(in crate::imap) uid: Uid,
+    /// Sent date in milliseconds.
+    pub(in crate::imap) sent: i64,
+    /// Hash of the base subject; `None` if that is empty.
+    pub(in crate::imap) subject: Option<u64>,
+    /// Whether the subject is that of a reply or a forwarded message.
+    pub(in crate::imap) is_reply: bool,
+    /// Hash of the message's identifier.
+    pub(in crate::imap) id: Option<u64>,
+    /// Hashes of the identifiers that it refers to, oldest first.
+    pub(in crate::imap) references: Box<[u64]>,
+}
+
+impl ThreadMessage {
+    /// Writes sent date, `is_reply`, then the hashes of subject, identifier and references; 0 for none.
+    fn encode(from: ValueSource<'_>, out: &mut Vec<u8>) {
+        let envelope = from.summary.map(|summary| &summary.envelope);
+        let subject = envelope.and_then(|envelope| envelope.subject.as_deref());
+        let subject = BaseSubject::new(subject.unwrap_or_default());
+        let id = envelope.and_then(|envelope| envelope.message_id.as_deref());
+        let id = id.and_then(|value| references::message_ids(value).next()).unwrap_or_default();
+        push_number(out, sent_date(from.record, from.summary));
+        out.push(u8::from(subject.is_reply));
+        let references = from.references.split(' ').filter(|id| !id.is_empty());
+        for text in [&*unicode_casemap(&subject.text), &*id].into_iter().chain(references) {
+            let hash = if text.is_empty() { 0 } else { from.hashes.hash_one(text).max(1) };
+            out.extend_from_slice(&hash.to_le_bytes());
+        }
+    }
+
+    /// Returns the number of references in a value of [`ColumnKind::Thread`].
+    pub(in crate::imap) fn references_in(value: &[u8]) -> usize {
+        value[9..].len() / size_of::<u64>() - 2
+    }
+
+    /// Reads a value of [`ColumnKind::Thread`].
+    pub(in crate::imap) fn decode(uid: Uid, value: &[u8]) -> Self {
+        let mut hashes = value[9..].as_chunks().0.iter().map(|hash| u64::from_le_bytes(*hash));
+        let mut optional = || hashes.next().filter(|hash| *hash != 0);
+        let (subject, id) = (optional(), optional());
+        Self {
+            uid,
+            sent: number_of(value),
+            subject,
+            is_reply: value[8] != 0,
+            id,
+            references: hashes.collect(),
+        }
+    }
+}
+
+/// Returns the sent date in milliseconds, or the internal date if there is none (RFC 5256 §2.2).
+fn sent_date(record: &MessageMetadata, summary: Option<&Summary<'_>>) -> i64 {
+    let field = summary.and_then(|summary| summary.envelope.date.as_deref());
+    field.and_then(date::timestamp).unwrap_or(record.internal_date).as_millis()
+}
+
+/// Returns the text in the form in which it is compared; empty if the message has none.
+fn sort_text(key: SortKey, summary: Option<&Summary<'_>>) -> String {
+    let Some(envelope) = summary.map(|summary| &summary.envelope) else { return String::new() };
+    let mailbox = |list: &[HeaderAddress<'_>]| {
+        let mailbox = list.first().and_then(|address| address.mailbox.as_deref()).unwrap_or_default();
+        unicode_casemap(&encoded_word::decode(mailbox))
+    };
+    match key {
+        SortKey::Subject => {
+            unicode_casemap(&BaseSubject::new(envelope.subject.as_deref().unwrap_or_default()).text)
+        }
+        SortKey::From => mailbox(&envelope.from),
+        SortKey::To => mailbox(&envelope.to),
+        SortKey::Cc => mailbox(&envelope.cc),
+        SortKey::DisplayFrom => displayed(&envelope.from),
+        SortKey::DisplayTo => displayed(&envelope.to),
+        SortKey::Arrival | SortKey::Date | SortKey::Size => String::new(),
+    }
+}
+
+/// Returns the name of the first address, or else the address itself (RFC 5957 §3).
+fn displayed(list: &[HeaderAddress<'_>]) -> String {
+    let Some(address) = list.first() else { return String::new() };
+    let name = encoded_word::decode(address.name.as_deref().unwrap_or_default());
+    if !name.is_empty() {
+        return unicode_casemap(&name);
+    }
+    let mailbox = String::from_utf8_lossy(address.mailbox.as_deref().unwrap_or_default());
+    match address.host.as_deref() {
+        Some(host) if address.mailbox.is_some() => {
+            unicode_casemap(&format!("{mailbox}@{}", String::from_utf8_lossy(host)))
+        }
+        _ => unicode_casemap(&mailbox),
+    }
+}

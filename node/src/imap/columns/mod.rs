@@ -1,0 +1,13 @@
+//! Values of all messages of a mailbox, by which SEARCH, SORT and THREAD compare them. Messages never change, so a
+//! node keeps these values in memory, and later commands read only the messages that are new.
+//!
+//! In reading order: `kind` (which values there are), `column` (one value of many messages), `cache`.
+
+mod cache;
+mod column;
+mod kind;
+
+pub use cache::ColumnCache;
+pub(super) use cache::ColumnKey;
+pub(super) use column::Column;
+pub(super) use kind::{ColumnKind, EnvelopeField, ThreadMessage, ValueSource, number_of, texts_of};
