@@ -111,19 +111,17 @@ fn names(octets: &Bytes) -> Result<()> {
 fn outline(octets: &Bytes) -> Result<()> {
     let Some((part, value)) = octets.split_first() else { return Ok(()) };
     let (part, keywords) = (u32::from(*part), KeywordTable::default());
-    let (mut table, mut columns) = (FlagSetTable::default(), Columns::default());
-    if !codec::decode(value, part, (&mut table, &keywords), &mut columns)? {
-        return Ok(());
-    }
+    let mut table = FlagSetTable::default();
+    let Some(runs) = codec::decode(value, part, (&mut table, &keywords))? else { return Ok(()) };
+    let columns = Columns::from_runs(&runs);
     let uids = codec::block_uids(part);
     assert!(columns.uids.is_sorted_by(|one, next| one < next));
     assert!(columns.uids.iter().all(|uid| uids.contains(uid)));
     assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.uids.len(), columns.uids.len()));
-    let (again, mut read) = (codec::encode(&columns, part, &table), Columns::default());
-    let told = codec::decode(&again, part, (&mut table, &keywords), &mut read).expect("own form");
-    assert!(
-        told && read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags
-    );
+    let again = codec::encode(&columns, part, &table);
+    let runs = codec::decode(&again, part, (&mut table, &keywords)).expect("own form");
+    let read = Columns::from_runs(&runs.expect("a block with columns"));
+    assert!(read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags);
     Ok(())
 }
 

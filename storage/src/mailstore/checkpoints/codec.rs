@@ -11,7 +11,6 @@
 //! ```
 
 use std::collections::HashMap;
-use std::iter::repeat_n;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -25,6 +24,7 @@ use crate::mailstore::records::message::{put_flags, take_flags};
 use crate::mailstore::records::varint::{self, Reader};
 use crate::mailstore::snapshots::chunk::Columns;
 use crate::mailstore::snapshots::flag_sets::{FlagSetId, FlagSetTable};
+use crate::mailstore::snapshots::run::Run;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::types::ModSeq;
 
@@ -101,18 +101,17 @@ pub(in crate::mailstore) fn encode(columns: &Columns, part: u32, table: &FlagSet
     out
 }
 
-/// Appends the messages of a block to `columns`. Returns false, and appends nothing, if the message records
-/// must be read instead. `Corrupt` if [`encode_blocks`] cannot have written the value.
+/// Returns the messages of a block; `None` if the message records must be read instead. `Corrupt` if
+/// [`encode_blocks`] cannot have written the value.
 pub(in crate::mailstore) fn decode(
     value: &[u8],
     part: u32,
     (table, keywords): (&mut FlagSetTable, &KeywordTable),
-    columns: &mut Columns,
-) -> Result<bool> {
+) -> Result<Option<Vec<Run>>> {
     let mut from = Reader::versioned(value, VERSION)?;
     match from.u8()? {
         COLUMNS => {}
-        RECORDS if from.is_empty() => return Ok(false),
+        RECORDS if from.is_empty() => return Ok(None),
         _ => return Err(varint::corrupt()),
     }
     let most = CHECKPOINT_PART_UIDS as usize;
@@ -121,68 +120,56 @@ pub(in crate::mailstore) fn decode(
     for _ in 0..count {
         sets.push(table.intern(&take_flags(&mut from)?, keywords));
     }
-    let count = Some(from.small::<usize>()?).filter(|count| *count <= most).ok_or_else(varint::corrupt)?;
+    let count = Some(from.small::<u32>()?)
+        .filter(|count| *count <= CHECKPOINT_PART_UIDS)
+        .ok_or_else(varint::corrupt)?;
     let last_of_part = *block_uids(part).end();
     let mut before = block_uids(part).start() - 1;
-    each_run(
-        &mut from,
-        count,
-        |from, length| {
-            let first =
-                before.checked_add(1).and_then(|next| next.checked_add(from)).ok_or_else(varint::corrupt)?;
-            let last = first.checked_add(length as u32 - 1).filter(|last| *last <= last_of_part);
-            before = last.ok_or_else(varint::corrupt)?;
-            columns.uids.extend(first..=before);
-            Ok(())
-        },
-        Reader::small,
-    )?;
-    let mut modseq = 0u64;
-    each_run(
-        &mut from,
-        count,
-        |difference, length| {
-            if difference == 0 {
-                columns.modseqs.extend(repeat_n(modseq, length));
-            } else {
-                columns.modseqs.extend((0..length).map(|_| {
-                    modseq = modseq.wrapping_add_signed(difference);
-                    modseq
-                }));
-            }
-            Ok(())
-        },
-        Reader::signed,
-    )?;
-    each_run(
-        &mut from,
-        count,
-        |set: usize, length| {
-            let id = sets.get(set).ok_or_else(varint::corrupt)?;
-            columns.flags.extend(repeat_n(*id, length));
-            Ok(())
-        },
-        Reader::small,
-    )?;
-    if from.is_empty() { Ok(true) } else { Err(varint::corrupt()) }
+    let mut uids = read_runs::<u32>(&mut from, count, Reader::small)?;
+    for (gap, length) in &mut uids {
+        let first =
+            before.checked_add(1).and_then(|next| next.checked_add(*gap)).ok_or_else(varint::corrupt)?;
+        let last = first.checked_add(*length - 1).filter(|last| *last <= last_of_part);
+        (*gap, before) = (first, last.ok_or_else(varint::corrupt)?);
+    }
+    let mut steps = read_runs(&mut from, count, Reader::signed)?;
+    let mut flags = read_runs::<usize>(&mut from, count, Reader::small)?;
+    if !from.is_empty() {
+        return Err(varint::corrupt());
+    }
+    // A run ends where one of the three columns begins a new one.
+    let mut runs = Vec::with_capacity(uids.len().max(steps.len()).max(flags.len()));
+    let (mut at, mut modseq) = ([0; 3], 0u64);
+    while let (Some((uid, a)), Some((step, b)), Some((set, c))) =
+        (uids.get_mut(at[0]), steps.get_mut(at[1]), flags.get_mut(at[2]))
+    {
+        let (length, flags) = ((*a).min(*b).min(*c), *sets.get(*set).ok_or_else(varint::corrupt)?);
+        let run = Run { uid: *uid, modseq: modseq.wrapping_add_signed(*step), length, step: *step, flags };
+        runs.push(run);
+        (*uid, modseq) = (uid.wrapping_add(length), run.modseq_at(length - 1));
+        for (left, at) in [a, b, c].into_iter().zip(&mut at) {
+            *left -= length;
+            *at += usize::from(*left == 0);
+        }
+    }
+    Ok(Some(runs))
 }
 
 // Reads runs, each a value and its length, until they cover `count` items.
-fn each_run<'a, T>(
+fn read_runs<'a, T>(
     from: &mut Reader<'a>,
-    count: usize,
-    mut take: impl FnMut(T, usize) -> Result<()>,
-    read: impl Fn(&mut Reader<'a>) -> Result<T>,
-) -> Result<()> {
-    let mut left = count;
+    count: u32,
+    read: fn(&mut Reader<'a>) -> Result<T>,
+) -> Result<Vec<(T, u32)>> {
+    let (mut runs, mut left) = (Vec::new(), count);
     while left > 0 {
         let value = read(from)?;
-        let length = from.small::<usize>()?.checked_add(1).filter(|length| *length <= left);
+        let length = from.small::<u32>()?.checked_add(1).filter(|length| *length <= left);
         let length = length.ok_or_else(varint::corrupt)?;
         left -= length;
-        take(value, length)?;
+        runs.push((value, length));
     }
-    Ok(())
+    Ok(runs)
 }
 
 #[cfg(test)]
@@ -232,14 +219,16 @@ mod tests {
                 }
             }
             let snapshot = snapshot_of(&messages);
-            let (mut table, mut columns) = (FlagSetTable::default(), Columns::default());
+            let (mut table, mut runs) = (FlagSetTable::default(), Vec::new());
             let mut by_records = Vec::new();
             for (part, value) in encode_blocks(&snapshot) {
                 prop_assert!(value.len() <= CHECKPOINT_PART_OCTETS);
-                if !decode(&value, part, (&mut table, &KeywordTable::default()), &mut columns).expect("own form") {
-                    by_records.push(block_uids(part));
+                match decode(&value, part, (&mut table, &KeywordTable::default())).expect("own form") {
+                    Some(block) => runs.extend(block),
+                    None => by_records.push(block_uids(part)),
                 }
             }
+            let columns = Columns::from_runs(&runs);
             let read = (0..columns.len())
                 .map(|at| (columns.uids[at], (columns.modseqs[at], table.stored(columns.flags[at]).clone())));
             messages.retain(|uid, _| !by_records.iter().any(|part| part.contains(uid)));
@@ -249,8 +238,8 @@ mod tests {
         #[test]
         fn arbitrary_checkpoint_blocks_never_panic(value: Vec<u8>, part: u32, formed: bool) {
             let value = if formed { [&[VERSION, COLUMNS][..], &value].concat() } else { value };
-            let mut columns = Columns::default();
-            if decode(&value, part, (&mut FlagSetTable::default(), &KeywordTable::default()), &mut columns).is_ok() {
+            if let Ok(Some(runs)) = decode(&value, part, (&mut FlagSetTable::default(), &KeywordTable::default())) {
+                let columns = Columns::from_runs(&runs);
                 prop_assert!(columns.uids.iter().all(|uid| block_uids(part).contains(uid)));
                 prop_assert!(columns.uids.is_sorted_by(|uid, next| uid < next));
                 prop_assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.len(), columns.len()));

@@ -1,13 +1,18 @@
 //! The chunks of a snapshot: messages stored as columns, and the writer that splits a mailbox into chunks.
 
-use std::sync::Arc;
+use std::iter::repeat_n;
+use std::sync::{Arc, OnceLock};
 
 use super::flag_sets::{FlagSetId, FlagSetTable};
+use super::run::Run;
 use crate::limits::SNAPSHOT_CHUNK_MESSAGES;
 use crate::types::{Flags, SystemFlag};
 
 /// Smaller chunks are merged with a neighbour when a snapshot is written.
 const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
+
+/// A chunk keeps its runs if they are this long on average: they then add at most an eighth to its memory.
+const LONG_RUN_MESSAGES: usize = 16;
 
 /// Messages in order of UID, as columns of equal length.
 #[derive(Debug, Default)]
@@ -24,6 +29,16 @@ impl Columns {
             modseqs: Vec::with_capacity(messages),
             flags: Vec::with_capacity(messages),
         }
+    }
+
+    pub(in crate::mailstore) fn from_runs(runs: &[Run]) -> Self {
+        let mut columns = Self::with_capacity(runs.iter().map(|run| run.length as usize).sum());
+        for run in runs {
+            columns.uids.extend(run.uid..=run.last_uid());
+            columns.modseqs.extend((0..run.length).map(|at| run.modseq_at(at)));
+            columns.flags.extend(repeat_n(run.flags, run.length as usize));
+        }
+        columns
     }
 
     pub(in crate::mailstore) fn len(&self) -> usize {
@@ -58,29 +73,111 @@ impl Columns {
 /// Some messages of a snapshot. Never empty within a snapshot.
 #[derive(Debug)]
 pub(in crate::mailstore) struct Chunk {
-    pub(in crate::mailstore) columns: Columns,
+    /// If not set, computed from `runs` at the first use: to open a mailbox takes only the totals of its chunks.
+    columns: OnceLock<Columns>,
+    runs: Box<[Run]>,
+    messages: u32,
+    first_uid: u32,
+    last_uid: u32,
     pub(in crate::mailstore) highest_modseq: u64,
     pub(in crate::mailstore) unseen: u32,
     pub(in crate::mailstore) deleted: u32,
 }
 
+fn is_unseen(flags: &Flags) -> bool {
+    !flags.contains(SystemFlag::Seen)
+}
+
+fn is_deleted(flags: &Flags) -> bool {
+    flags.contains(SystemFlag::Deleted)
+}
+
 impl Chunk {
     pub(in crate::mailstore) fn len(&self) -> usize {
-        self.columns.len()
+        self.messages as usize
+    }
+
+    pub(in crate::mailstore) fn first_uid(&self) -> u32 {
+        self.first_uid
     }
 
     pub(in crate::mailstore) fn last_uid(&self) -> u32 {
-        self.columns.uids.last().copied().unwrap_or(0)
+        self.last_uid
+    }
+
+    #[inline]
+    pub(in crate::mailstore) fn columns(&self) -> &Columns {
+        self.columns.get_or_init(|| Columns::from_runs(&self.runs))
     }
 
     pub(in crate::mailstore) fn new(mut columns: Columns, table: &FlagSetTable) -> Self {
         columns.shrink();
         Self {
+            runs: Box::default(),
+            messages: columns.len() as u32,
+            first_uid: columns.uids.first().copied().unwrap_or(0),
+            last_uid: columns.uids.last().copied().unwrap_or(0),
             highest_modseq: columns.modseqs.iter().copied().max().unwrap_or(0),
-            unseen: columns.count(table, |flags| !flags.contains(SystemFlag::Seen)),
-            deleted: columns.count(table, |flags| flags.contains(SystemFlag::Deleted)),
-            columns,
+            unseen: columns.count(table, is_unseen),
+            deleted: columns.count(table, is_deleted),
+            columns: columns.into(),
         }
+    }
+
+    fn from_runs(runs: &[Run], table: &FlagSetTable) -> Self {
+        let count = |wanted: fn(&Flags) -> bool| -> u32 {
+            runs.iter().filter(|run| wanted(table.set(run.flags))).map(|run| run.length).sum()
+        };
+        let messages = count(|_| true);
+        if runs.len() * LONG_RUN_MESSAGES > messages as usize {
+            return Self::new(Columns::from_runs(runs), table);
+        }
+        Self {
+            columns: OnceLock::new(),
+            runs: runs.into(),
+            messages,
+            first_uid: runs.first().map_or(0, |run| run.uid),
+            last_uid: runs.last().map_or(0, Run::last_uid),
+            highest_modseq: runs.iter().map(Run::highest_modseq).max().unwrap_or(0),
+            unseen: count(is_unseen),
+            deleted: count(is_deleted),
+        }
+    }
+}
+
+/// Splits the runs of a whole mailbox into chunks.
+#[derive(Default)]
+pub(in crate::mailstore) struct RunWriter {
+    chunks: Vec<Arc<Chunk>>,
+    open: Vec<Run>,
+    open_messages: u32,
+}
+
+impl RunWriter {
+    /// Appends messages with higher UIDs than all before.
+    pub(in crate::mailstore) fn push(&mut self, run: Run, table: &FlagSetTable) {
+        let mut rest = Some(run);
+        while let Some(run) = rest {
+            let fitting;
+            (fitting, rest) = run.split(SNAPSHOT_CHUNK_MESSAGES as u32 - self.open_messages);
+            self.open.push(fitting);
+            self.open_messages += fitting.length;
+            if self.open_messages as usize == SNAPSHOT_CHUNK_MESSAGES {
+                self.seal(table);
+            }
+        }
+    }
+
+    fn seal(&mut self, table: &FlagSetTable) {
+        if std::mem::take(&mut self.open_messages) > 0 {
+            self.chunks.push(Arc::new(Chunk::from_runs(&self.open, table)));
+            self.open.clear();
+        }
+    }
+
+    pub(in crate::mailstore) fn finish(mut self, table: &FlagSetTable) -> Vec<Arc<Chunk>> {
+        self.seal(table);
+        self.chunks
     }
 }
 
@@ -127,7 +224,7 @@ impl<'a> ChunkWriter<'a> {
 
     // Copies a chunk's messages, which must fit.
     fn copy(&mut self, chunk: &Chunk) {
-        self.open.extend(&chunk.columns, 0, chunk.len());
+        self.open.extend(chunk.columns(), 0, chunk.len());
     }
 
     /// Continues the last chunk if it is not full.
@@ -148,5 +245,37 @@ impl<'a> ChunkWriter<'a> {
     pub(in crate::mailstore) fn finish(mut self) -> Vec<Arc<Chunk>> {
         self.seal();
         self.chunks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
+    use crate::types::SystemFlags;
+
+    proptest! {
+        #[test]
+        fn chunks_of_runs_equal_chunks_of_columns(
+            shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900], 9_000u64..9_999, -3i64..4, 0u8..32), 0..12),
+        ) {
+            let (mut table, mut writer) = (FlagSetTable::default(), RunWriter::default());
+            let (mut columns, mut uid) = (Columns::default(), 0);
+            for (gap, length, modseq, step, system) in shapes {
+                let stored = StoredFlags { system: SystemFlags::from_bits(system), keywords: Default::default() };
+                let flags = table.intern(&stored, &KeywordTable::default());
+                uid += gap;
+                writer.push(Run { uid, modseq, length, step, flags }, &table);
+                (0..length).for_each(|at| columns.push(uid + at, modseq.wrapping_add_signed(step * i64::from(at)), flags));
+                uid += length - 1;
+            }
+            let content = |chunks: Vec<Arc<Chunk>>| -> Vec<String> {
+                let totals = |one: &Chunk| (one.len(), one.first_uid, one.last_uid, one.highest_modseq, one.unseen, one.deleted);
+                chunks.iter().map(|one| format!("{:?} {:?}", totals(one), one.columns())).collect()
+            };
+            prop_assert_eq!(content(writer.finish(&table)), content(ChunkWriter::split(&table, &columns)));
+        }
     }
 }

@@ -47,15 +47,15 @@ struct EntryAt<'a> {
 
 impl EntryAt<'_> {
     fn uid(&self) -> u32 {
-        self.chunk.columns.uids[self.at]
+        self.chunk.columns().uids[self.at]
     }
 
     fn modseq(&self) -> u64 {
-        self.chunk.columns.modseqs[self.at]
+        self.chunk.columns().modseqs[self.at]
     }
 
     fn flags(&self) -> FlagSetId {
-        self.chunk.columns.flags[self.at]
+        self.chunk.columns().flags[self.at]
     }
 }
 

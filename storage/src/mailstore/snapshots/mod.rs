@@ -5,6 +5,7 @@ pub(in crate::mailstore) mod commit_delta;
 pub(in crate::mailstore) mod diff;
 pub(in crate::mailstore) mod flag_sets;
 pub(in crate::mailstore) mod own_seen;
+pub(in crate::mailstore) mod run;
 pub(in crate::mailstore) mod snapshot;
 #[cfg(test)]
 pub(in crate::mailstore) mod tests;

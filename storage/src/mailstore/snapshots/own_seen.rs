@@ -39,9 +39,8 @@ impl SeenOverlay {
     ) {
         self.blocks.retain(|block, _| !(first..=last).contains(block));
         self.blocks.extend(blocks);
-        let is_affected = |chunk: &Chunk| {
-            chunk.last_uid() / BLOCK_UIDS >= first && chunk.columns.uids[0] / BLOCK_UIDS <= last
-        };
+        let is_affected =
+            |chunk: &Chunk| chunk.last_uid() / BLOCK_UIDS >= first && chunk.first_uid() / BLOCK_UIDS <= last;
         self.chunks.retain(|(common, _)| !is_affected(common));
     }
 
@@ -54,7 +53,7 @@ impl SeenOverlay {
         let mut known = std::mem::take(&mut self.chunks).into_iter().peekable();
         let mut chunks = Vec::with_capacity(common.chunks.len());
         for chunk in &common.chunks {
-            while known.next_if(|(known, _)| known.last_uid() < chunk.columns.uids[0]).is_some() {}
+            while known.next_if(|(known, _)| known.last_uid() < chunk.first_uid()).is_some() {}
             let same = known.next_if(|(known, _)| Arc::ptr_eq(known, chunk));
             chunks.push(same.unwrap_or_else(|| (Arc::clone(chunk), Arc::new(self.derive(chunk, common)))));
         }
@@ -69,16 +68,16 @@ impl SeenOverlay {
         let mut columns = Columns::with_capacity(chunk.len());
         // Neighbours mostly have equal flags, so each run needs only one look-up.
         let mut last: Option<((FlagSetId, bool), FlagSetId)> = None;
-        for (at, uid) in chunk.columns.uids.iter().enumerate() {
+        for (at, uid) in chunk.columns().uids.iter().enumerate() {
             let (seen, modseq) =
                 self.blocks.get(&(uid / BLOCK_UIDS)).map_or((false, 0), |block| block.of(*uid));
-            let wanted = (chunk.columns.flags[at], seen);
+            let wanted = (chunk.columns().flags[at], seen);
             let flags = match last {
                 Some((known, flags)) if known == wanted => flags,
                 _ => self.flag_set(&with_seen(common.table.stored(wanted.0), seen), common),
             };
             last = Some((wanted, flags));
-            columns.push(*uid, chunk.columns.modseqs[at].max(modseq), flags);
+            columns.push(*uid, chunk.columns().modseqs[at].max(modseq), flags);
         }
         Chunk::new(columns, &self.table)
     }

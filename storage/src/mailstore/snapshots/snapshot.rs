@@ -103,7 +103,7 @@ impl Snapshot {
         let mut writer = ChunkWriter::new(&advance.table, self.chunks.len() + 1);
         let mut edits = &advance.edits[..];
         for chunk in &self.chunks {
-            let past = edits.iter().take_while(|edit| edit.last < chunk.columns.uids[0]).count();
+            let past = edits.iter().take_while(|edit| edit.last < chunk.first_uid()).count();
             edits = &edits[past..];
             if edits.first().is_none_or(|edit| edit.first > chunk.last_uid()) {
                 writer.push_chunk(chunk);
@@ -172,7 +172,7 @@ impl Snapshot {
     }
 
     fn message(&self, chunk: usize, at: usize) -> MessageEntry<'_> {
-        let columns = &self.chunks[chunk].columns;
+        let columns = self.chunks[chunk].columns();
         MessageEntry {
             sequence: self.starts[chunk] + at as u32 + 1,
             uid: Uid::new(columns.uids[at]).expect("no message has UID 0"),
@@ -201,7 +201,7 @@ impl Snapshot {
         let at = self
             .chunks
             .get(chunk)
-            .map_or(0, |chunk| chunk.columns.uids.partition_point(|known| *known < uid));
+            .map_or(0, |chunk| chunk.columns().uids.partition_point(|known| *known < uid));
         (chunk, at)
     }
 
@@ -223,7 +223,7 @@ impl Snapshot {
     /// Returns the message with this UID.
     pub fn by_uid(&self, uid: Uid) -> Option<MessageEntry<'_>> {
         let (chunk, at) = self.position_from_uid(uid.get());
-        let known = *self.chunks.get(chunk)?.columns.uids.get(at)?;
+        let known = *self.chunks.get(chunk)?.columns().uids.get(at)?;
         (known == uid.get()).then(|| self.message(chunk, at))
     }
 
@@ -289,7 +289,7 @@ impl Snapshot {
 
 // Writes the chunk's messages with the edits applied. Edits beyond the chunk are left for the next one.
 fn edit_chunk(chunk: &Chunk, mut edits: &[RangeEdit], writer: &mut ChunkWriter<'_>) {
-    let columns = &chunk.columns;
+    let columns = chunk.columns();
     for at in 0..chunk.len() {
         let uid = columns.uids[at];
         while edits.first().is_some_and(|edit| edit.last < uid) {

@@ -12,8 +12,9 @@ use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::records::{change_log, keys};
-use crate::mailstore::snapshots::chunk::{ChunkWriter, Columns};
+use crate::mailstore::snapshots::chunk::RunWriter;
 use crate::mailstore::snapshots::flag_sets::FlagSetTable;
+use crate::mailstore::snapshots::run::Run;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::snapshots::update::{Changes, replay};
 use crate::types::{MailboxKey, ModSeq};
@@ -49,7 +50,7 @@ pub(in crate::mailstore) async fn from_checkpoint(
         return Ok(None);
     };
     let keywords = read_keywords(tx, mailbox).await?;
-    let mut reading = SnapshotLoader::new(mailbox, counters);
+    let mut reading = SnapshotLoader::new(mailbox);
     let mut values = Vec::new();
     let mut parts = tx.range(keys::outline_parts(mailbox), RangeOptions::SNAPSHOT);
     while let Some((key, value)) = parts.next().await? {
@@ -57,7 +58,9 @@ pub(in crate::mailstore) async fn from_checkpoint(
     }
     drop(parts);
     for (part, value) in values {
-        if !codec::decode(&value, part, (&mut reading.table, &keywords), &mut reading.columns)? {
+        if let Some(runs) = codec::decode(&value, part, (&mut reading.table, &keywords))? {
+            runs.into_iter().for_each(|run| reading.chunks.push(run, &reading.table));
+        } else {
             let (first, last) = codec::block_uids(part).into_inner();
             reading.records(tx, (first, last.min(counters.uid_next - 1)), None, &keywords).await?;
         }
@@ -82,7 +85,7 @@ async fn from_records(
     mailbox: MailboxKey,
     counters: Counters,
 ) -> Result<Snapshot> {
-    let mut reading = SnapshotLoader::new(mailbox, counters);
+    let mut reading = SnapshotLoader::new(mailbox);
     let (mut first, last) = (1, counters.uid_next - 1);
     loop {
         // Read again in each step, because new messages may have new keywords.
@@ -113,13 +116,12 @@ async fn from_records(
 struct SnapshotLoader {
     mailbox: MailboxKey,
     table: FlagSetTable,
-    columns: Columns,
+    chunks: RunWriter,
 }
 
 impl SnapshotLoader {
-    fn new(mailbox: MailboxKey, counters: Counters) -> Self {
-        let columns = Columns::with_capacity(counters.messages as usize);
-        Self { mailbox, table: FlagSetTable::default(), columns }
+    fn new(mailbox: MailboxKey) -> Self {
+        Self { mailbox, table: FlagSetTable::default(), chunks: RunWriter::default() }
     }
 
     // Appends up to `limit` messages of a range of UIDs. Returns the next UID to read if there may be more.
@@ -130,20 +132,21 @@ impl SnapshotLoader {
         limit: Option<usize>,
         keywords: &KeywordTable,
     ) -> Result<Option<u32>> {
-        let before = self.columns.len();
+        let (mut count, mut uid) = (0, 0);
         let range = keys::uids(subspace::MESSAGE, self.mailbox, first, last);
         let mut messages = tx.range(range, RangeOptions { limit, ..RangeOptions::SNAPSHOT });
         while let Some((key, value)) = messages.next().await? {
             let (flags, modseq) = StoredMessage::decode_flags_and_modseq(&value)?;
-            self.columns.push(keys::uid_of(&key)?.get(), modseq, self.table.intern(&flags, keywords));
+            (count, uid) = (count + 1, keys::uid_of(&key)?.get());
+            let flags = self.table.intern(&flags, keywords);
+            self.chunks.push(Run::single(uid, modseq, flags), &self.table);
         }
-        let full = limit.is_some_and(|limit| self.columns.len() - before == limit);
-        Ok(self.columns.uids.last().filter(|_| full).map(|last| last + 1))
+        Ok((limit == Some(count)).then(|| uid + 1))
     }
 
     fn finish(self, counters: Counters, keywords: Arc<KeywordTable>, modseq: ModSeq) -> Snapshot {
         let mut snapshot = Snapshot::empty(counters.uid_validity);
-        let chunks = ChunkWriter::split(&self.table, &self.columns);
+        let chunks = self.chunks.finish(&self.table);
         snapshot.uid_next = counters.uid_next;
         snapshot.highest_modseq = modseq;
         snapshot.table = Arc::new(self.table);
