@@ -232,6 +232,8 @@ pub const MX_HOSTS: usize = 16;
 pub const HOST_ADDRESSES: usize = 8;
 /// Parallel lookups of host addresses for one domain.
 pub const DNS_PARALLEL: usize = 4;
+/// How long lookups rely on one reading of `/etc/resolv.conf`.
+pub const DNS_FILE_AGE: Duration = Duration::from_secs(1);
 /// Name servers of `/etc/resolv.conf` that are asked: as many as the system's resolver uses (resolv.conf(5)).
 pub const DNS_SYSTEM_SERVERS: usize = 3;
 /// Time for which a name server that did not answer is asked after the others.

@@ -26,7 +26,8 @@ const PORT: u16 = 53;
 pub(super) enum ServerSource {
     /// The configuration.
     Fixed(Vec<SocketAddr>),
-    /// A file such as `/etc/resolv.conf`. It is read before each lookup, so that its changes apply at once.
+    /// A file such as `/etc/resolv.conf`. A lookup reads it again if the last reading is older than
+    /// [`limits::DNS_FILE_AGE`].
     File(PathBuf),
 }
 
@@ -38,6 +39,8 @@ pub(super) struct NameServers {
     /// How often servers that did not answer are asked again.
     retries: usize,
     current: ArcSwap<ServerList>,
+    /// When the file was last read.
+    read_at: Mutex<Instant>,
 }
 
 struct ServerList {
@@ -105,7 +108,7 @@ impl NameServers {
         };
         options.attempts = 0;
         let current = ArcSwap::from_pointee(ServerList::new(addresses, &options)?);
-        Ok(Self { source, options, retries, current })
+        Ok(Self { source, options, retries, current, read_at: Mutex::new(Instant::now()) })
     }
 
     /// Returns the first answer. That there are no such records, or no such name, is an answer too.
@@ -141,6 +144,10 @@ impl NameServers {
     async fn current(&self) -> Arc<ServerList> {
         let known = self.current.load_full();
         let ServerSource::File(path) = &self.source else { return known };
+        if self.read_at.lock().elapsed() < limits::DNS_FILE_AGE {
+            return known;
+        }
+        *self.read_at.lock() = Instant::now();
         let text = match tokio::fs::read(path).await {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
@@ -207,6 +214,7 @@ mod tests {
             ("", vec!["127.0.0.1:53"]),
         ] {
             std::fs::write(&path, text).expect("written");
+            *servers.read_at.lock() -= limits::DNS_FILE_AGE;
             let current = servers.current().await;
             let named: Vec<String> = current.addresses.iter().map(ToString::to_string).collect();
             assert_eq!(named, expected, "{text}");
