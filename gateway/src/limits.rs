@@ -415,6 +415,8 @@ pub const TLS_SUCCESS_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 pub const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 /// Entries that the queue worker claims at once.
 pub const QUEUE_CLAIMS: usize = 64;
+/// New entries that are claimed for the worker of their node, and that it has not begun. Further ones wait for any node.
+pub const QUEUE_HANDED_OVER: usize = 128;
 /// Backoff of the queue worker after a storage error.
 pub const QUEUE_BACKOFF: Duration = Duration::from_secs(1);
 /// Backoff for a queue entry that only nodes with a newer release can read. Short, since every node may claim it

@@ -17,6 +17,7 @@ use sterna_storage::{Error, Result};
 use super::envelope::{DeliveryTarget, Envelope, Recipient};
 use super::expand;
 use super::first_attempt::{self, QueuedMessage};
+use super::handoff::Handoff;
 use super::journal::JournalCopy;
 use super::local::{LoadedMessage, LocalDelivery};
 use super::queue_id;
@@ -71,6 +72,7 @@ struct Inner {
     local: LocalDelivery,
     drain: Drain,
     trace: Trace,
+    handoff: Handoff,
 }
 
 impl Deliverer {
@@ -78,7 +80,17 @@ impl Deliverer {
     pub fn new(parts: DelivererParts) -> Self {
         let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
         let local = LocalDelivery::new(bodies.clone(), mail, trace.clone());
-        Self { inner: Arc::new(Inner { database, bodies, queue, local, drain, trace }) }
+        Self {
+            inner: Arc::new(Inner {
+                database,
+                bodies,
+                queue,
+                local,
+                drain,
+                trace,
+                handoff: Handoff::default(),
+            }),
+        }
     }
 
     /// Returns the message trace.
@@ -99,6 +111,11 @@ impl Deliverer {
     /// Returns the queue.
     pub(crate) fn queue(&self) -> &Queue {
         &self.inner.queue
+    }
+
+    /// Returns the channel of new entries for the worker.
+    pub(crate) fn handoff(&self) -> &Handoff {
+        &self.inner.handoff
     }
 
     /// Returns the tasks that a shutdown waits for.
@@ -145,6 +162,8 @@ impl Deliverer {
         let staged = self.inner.bodies.write(envelope.body_domain, &message).await?;
         let has_local =
             envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
+        let handoff = if has_local { None } else { self.inner.handoff.reserve() };
+        let is_claimed = has_local || handoff.is_some();
         let entry = Entry::new(id, self.now(), (staged.id, staged.size), envelope.new_payload()?);
         let copy = |copy: &JournalCopy| {
             let payload = copy.envelope.new_payload()?;
@@ -158,7 +177,7 @@ impl Deliverer {
                 sent.count_in(tx).await?;
             }
             staged.commit_into(tx, Owner::Queue(id)).await?;
-            match has_local {
+            match is_claimed {
                 true => self.inner.queue.put_claimed(tx, &entry).await?,
                 false => self.inner.queue.put(tx, &entry)?,
             }
@@ -170,7 +189,7 @@ impl Deliverer {
             Ok(entry.body)
         });
         let put = put.await;
-        if has_local && matches!(put, Err(Error::CommitUnknown)) {
+        if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
             // The commit may have succeeded, and no other node processes what this one has claimed.
             self.inner.queue.note_unknown_claim(id);
         }
@@ -184,7 +203,9 @@ impl Deliverer {
         }
         // Here 250 becomes a promise: the message is durable in the queue. Each recipient gets it, or the
         // sender gets a DSN where one is due.
-        if has_local {
+        if let Some(handoff) = handoff {
+            handoff.send(self.inner.queue.initial_claim(entry));
+        } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);
             let message = QueuedMessage { claim, envelope, octets: message, memory };
             let inner = self.inner.clone();
@@ -316,6 +337,26 @@ mod tests {
             let mailbox = fixture.mail.mailbox(ANN, &junk).await.expect("exists");
             assert_eq!(fixture.mail.status(ANN, mailbox.id).await.expect("reads").messages, in_junk);
         }
+    }
+
+    #[tokio::test]
+    async fn entries_are_claimed_only_for_ready_worker() {
+        let fixture = Fixture::new().await;
+        let is_claimed = async || {
+            let id = QueueId::new(Timestamp::now());
+            fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
+            fixture.queue.entry(id).await.expect("is there").claimed
+        };
+        assert!(!is_claimed().await, "no worker runs");
+        let mut handed = fixture.deliverer.handoff().open();
+        for _ in 0..crate::limits::QUEUE_HANDED_OVER {
+            assert!(is_claimed().await);
+        }
+        assert!(!is_claimed().await, "the worker is behind");
+        let claim = handed.recv().await.expect("a claim");
+        fixture.queue.check_claim(&claim).await.expect("valid");
+        handed.close();
+        assert!(!is_claimed().await, "the worker stops");
     }
 
     #[tokio::test]

@@ -2,7 +2,7 @@
 //!
 //! Reading order: [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`] (resolved addresses to recipients
 //! without duplicates, pure), [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (those that this server writes), [`journal`] (copies for archives), the reservation of queue
-//! ids, [`LocalDelivery`] (copies for local accounts), the first attempt for a queued message, the end of its
+//! ids, [`LocalDelivery`] (copies for local accounts), the first attempt for a queued message, its handoff to the worker, the end of its
 //! claim, [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports) and [`storage_reply`]
 //! (SMTP replies for storage errors).
 
@@ -15,6 +15,7 @@ mod failure;
 pub mod filing;
 mod first_attempt;
 pub mod group_delivery;
+mod handoff;
 pub mod journal;
 pub mod list_bounces;
 mod local;

@@ -7,10 +7,11 @@ use std::time::Duration;
 use sterna_storage::bodies::BodyStore;
 use sterna_storage::directory::Directory;
 use sterna_storage::kv::Database;
-use sterna_storage::queue::Queue;
+use sterna_storage::queue::{Claim, Queue};
 use sterna_storage::spans::span;
 use sterna_storage::types::Timestamp;
 use tokio::sync::Semaphore;
+use tokio::sync::mpsc::Receiver;
 use tracing::Instrument;
 
 use super::schedule::RetrySchedule;
@@ -119,11 +120,33 @@ impl Worker {
     pub async fn run(&self, drain: Drain) {
         drain.spawn(self.inner.parts.outbound.clone().close_idle_connections(drain.clone()));
         let permits = Arc::new(Semaphore::new(self.inner.entries));
+        let handed = self.inner.parts.deliverer.handoff().open();
+        drain.spawn(self.clone().take_new(handed, permits.clone(), drain.clone()));
         while !drain.is_started() {
             tokio::select! {
                 () = drain.started() => {}
                 () = self.take_due(&permits, &drain) => {}
             }
+        }
+    }
+
+    /// Begins the entries that this node has just accepted and claimed. At shutdown it accepts no further ones, and
+    /// begins the rest.
+    async fn take_new(self, mut handed: Receiver<Claim>, permits: Arc<Semaphore>, drain: Drain) {
+        loop {
+            let claim = tokio::select! {
+                biased;
+                () = drain.started() => {
+                    handed.close();
+                    handed.recv().await
+                }
+                claim = handed.recv() => claim,
+            };
+            let Some(claim) = claim else { return };
+            let Ok(slot) = permits.clone().acquire_owned().await else { return };
+            let worker = self.clone();
+            drain
+                .spawn(async move { worker.attempt(claim, slot).instrument(span("queue", "attempt")).await });
         }
     }
 

@@ -1,0 +1,26 @@
+//! Passes new queue entries to the worker of this node, already claimed. That saves the search for due entries, and
+//! the commit that claims them. While the worker does not run or is behind, entries wait in the queue for any node.
+
+use parking_lot::Mutex;
+use sterna_storage::queue::Claim;
+use tokio::sync::mpsc::{self, OwnedPermit, Receiver, Sender};
+
+use crate::limits::QUEUE_HANDED_OVER;
+
+/// The channel to the worker.
+#[derive(Default)]
+pub(crate) struct Handoff(Mutex<Option<Sender<Claim>>>);
+
+impl Handoff {
+    /// Opens the channel. The caller must process every claim, also those that arrive after it has closed the receiver.
+    pub(crate) fn open(&self) -> Receiver<Claim> {
+        let (sender, receiver) = mpsc::channel(QUEUE_HANDED_OVER);
+        *self.0.lock() = Some(sender);
+        receiver
+    }
+
+    /// Reserves a place for one claim; `None` if the channel is full or closed.
+    pub(super) fn reserve(&self) -> Option<OwnedPermit<Claim>> {
+        self.0.lock().clone()?.try_reserve_owned().ok()
+    }
+}
