@@ -83,15 +83,14 @@ fn own_seconds() -> f64 {
 }
 
 /// Waits until the server has used almost no CPU time for two seconds, but not longer than `longest`.
-pub(crate) fn wait_until_quiet(server: &dyn Server, longest: Duration) {
+pub(crate) fn wait_until_quiet(roots: &[u32], longest: Duration) {
     const STEP: Duration = Duration::from_millis(500);
     const QUIET_STEPS: u32 = 4;
-    let roots = server.roots();
     let deadline = Instant::now() + longest;
-    let (mut quiet, mut before) = (0, cpu_seconds(&roots));
+    let (mut quiet, mut before) = (0, cpu_seconds(roots));
     while quiet < QUIET_STEPS && Instant::now() < deadline {
         pause(STEP);
-        let now = cpu_seconds(&roots);
+        let now = cpu_seconds(roots);
         let is_quiet = now - before <= 0.02 * STEP.as_secs_f64() + 0.01;
         quiet = if is_quiet { quiet + 1 } else { 0 };
         before = now;

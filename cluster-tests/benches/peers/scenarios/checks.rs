@@ -50,6 +50,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     deliver(&server, Ipv4Addr::LOCALHOST, &message, Duration::from_millis(200))?;
     stage.runs(|stage| {
         for (key, client) in [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)] {
+            // Neither load pays for indexing and packing the mail of the one before.
+            stage.settle_processes(&[server.pid()]);
             let before = count()?;
             let (sent, rate) = deliver(&server, client, &message, stage.time())?;
             // Mail that fails the checks is in Junk.

@@ -63,8 +63,13 @@ impl BenchContext<'_> {
 
     /// Waits until the server is idle.
     pub(crate) fn settle(&self) {
+        self.settle_processes(&self.server.roots());
+    }
+
+    /// Waits until these processes and their descendants are idle.
+    pub(crate) fn settle_processes(&self, roots: &[u32]) {
         let longest = if self.options.is_quick { Duration::from_secs(3) } else { Duration::from_secs(20) };
-        wait_until_quiet(self.server.as_ref(), longest);
+        wait_until_quiet(roots, longest);
     }
 
     /// Waits until the server is idle and has finished its deferred work, such as packing bodies.
