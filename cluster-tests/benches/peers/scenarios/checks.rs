@@ -21,6 +21,9 @@ const CONNECTIONS: usize = 64;
 /// Recipients in turn.
 const ACCOUNTS: usize = 32;
 const OCTETS: usize = 4_096;
+/// Each load lasts this many times longer than others. Indexing and packing start every few seconds, and must be part
+/// of both loads.
+const LONGER: u32 = 5;
 /// The client whose mail is not checked.
 const UNCHECKED: Ipv4Addr = Ipv4Addr::new(127, 220, 0, 1);
 
@@ -53,7 +56,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             // Neither load pays for indexing and packing the mail of the one before.
             stage.settle_processes(&[server.pid()]);
             let before = count()?;
-            let (sent, rate) = deliver(&server, client, &message, stage.time())?;
+            let (sent, rate) = deliver(&server, client, &message, stage.time() * LONGER)?;
             // Mail that fails the checks is in Junk.
             let filed = count()? - before;
             if filed != sent {
