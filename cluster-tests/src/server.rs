@@ -283,6 +283,18 @@ impl TestServer {
         Some((status, body.to_owned()))
     }
 
+    /// Lets `sterna doctor` connect to this server's ports, and trust its certificate. Changes the configuration, which
+    /// must have no section `[public]`.
+    pub fn direct_doctor_here(&self) {
+        let text = fs::read_to_string(self.configuration()).expect("written by us");
+        let text = text
+            .replace("[outbound]\nport = 25\n", &format!("[outbound]\nport = {}\n", self.port(Service::Mx)))
+            .replace("[doctor]\n", &format!("[doctor]\nauthority = {:?}\n", self.certificates.authority));
+        let (imaps, submissions) = (self.port(Service::Imaps), self.port(Service::Submissions));
+        let ports = format!("[public]\nimaps_port = {imaps}\nsubmissions_port = {submissions}\n");
+        fs::write(self.configuration(), text + &ports).expect("a writable folder");
+    }
+
     /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.child.as_ref().expect("a running server").id()

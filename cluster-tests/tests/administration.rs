@@ -50,11 +50,7 @@ fn doctor_names_missing_records_until_they_are_published() {
     let zone = NameServer::start();
     let options = Options { name_server: Some(zone.address()), ..Options::default() };
     let server = TestServer::start_with(&[], &options);
-    // The name server leads to this server's own port.
-    let configuration = fs::read_to_string(server.configuration()).expect("written by us");
-    let own_port = format!("[outbound]\nport = {}\n", server.port(Service::Mx));
-    fs::write(server.configuration(), configuration.replace("[outbound]\nport = 25\n", &own_port))
-        .expect("ours");
+    server.direct_doctor_here();
     let findings = |output: &str| -> Vec<Value> { serde_json::from_str(output).expect("JSON") };
     let state = |findings: &[Value], check: &str| {
         let finding = findings.iter().find(|finding| finding["check"] == check);

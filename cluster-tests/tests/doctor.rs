@@ -91,10 +91,7 @@ fn listed_address_is_problem_until_accepted() {
     );
     let mut server =
         TestServer::prepare(&Options { name_server: Some(names.address()), settings, ..Options::default() });
-    // The mail hosts are this server.
-    let configuration = fs::read_to_string(server.configuration()).expect("written by us");
-    let own_port = format!("\nport = {}\n", server.port(Service::Mx));
-    fs::write(server.configuration(), configuration.replace("\nport = 25\n", &own_port)).expect("ours");
+    server.direct_doctor_here();
     server.run();
 
     let last = json(&server, &["doctor", "--store"]);
@@ -222,4 +219,87 @@ fn outdated_tlsa_and_long_spf_are_problems() {
     assert_eq!(outdated["state"], "problem");
     let record = outdated["cure"].as_str().and_then(|cure| cure.strip_prefix("publish ")).expect("a record");
     assert_eq!(finding(&findings(&format!("{record}\n")), &tlsa)["state"], "ok");
+
+    let usual = server.cli(&["domain", "dns", DOMAIN]).stdout;
+    let all = server.cli(&["domain", "dns", DOMAIN, "--all"]).stdout;
+    let added = all.strip_prefix(&usual).expect("the usual records come first");
+    assert!(
+        added.starts_with(&format!("; {} ; optional", record.replace(" TLSA", " 3600 IN TLSA"))),
+        "{all}"
+    );
+    assert!(!usual.contains("TLSA"), "{usual}");
+}
+
+#[test]
+fn doctor_connects_as_servers_and_programs_do() {
+    let names = NameServer::start();
+    names.add_address(HOST_NAME, Ipv4Addr::LOCALHOST);
+    let mut server =
+        TestServer::prepare(&Options { name_server: Some(names.address()), ..Options::default() });
+    server.direct_doctor_here();
+    server.run();
+    server.cli(&["domain", "add", DOMAIN]);
+    let [mx, imaps, submissions] =
+        [Service::Mx, Service::Imaps, Service::Submissions].map(|one| server.port(one));
+    let configuration = fs::read_to_string(server.configuration()).expect("written by us");
+    // The command reads the changed configuration; the server keeps its own.
+    let check = |(old, new): (&str, &str), expected: [(&str, u16, &str, &str); 3]| {
+        fs::write(server.configuration(), configuration.replace(old, new)).expect("ours");
+        let findings = json(&server, &["doctor"]);
+        for (name, port, state, text) in expected {
+            let found = finding(&findings, &format!("{name} at 127.0.0.1:{port}"));
+            assert!(found["state"] == state && found["text"].to_string().contains(text), "{found:#}");
+        }
+    };
+    let all = |state, text| {
+        [
+            ("STARTTLS", mx, state, text),
+            ("IMAP", imaps, state, text),
+            ("submission", submissions, state, text),
+        ]
+    };
+    check(("", ""), all("ok", "valid certificate"));
+    check(("\nauthority =", "\n# authority ="), all("problem", "invalid peer certificate"));
+    // STARTTLS is still offered: the check before must not count as a failed handshake.
+    let mut expected = all("ok", "");
+    expected[1] = ("IMAP", submissions, "problem", "the greeting is");
+    check((&format!("imaps_port = {imaps}"), &format!("imaps_port = {submissions}")), expected);
+}
+
+#[test]
+fn caa_of_parent_and_closed_port_are_problems() {
+    let address = (Ipv4Addr::LOCALHOST, free_port()).into();
+    // Nothing listens at the port of mail hosts, or at that of the authority.
+    let closed = free_port();
+    let settings = format!(
+        "[doctor]\ndaily = false\noutbound_domain = \"other.test\"\n\
+         [acme]\nenabled = true\nchallenge = \"tls-alpn-01\"\ndirectory = \"https://127.0.0.1:{closed}/\"\n\
+         [public]\nhttps = [\"127.0.0.1:{}\"]\n",
+        free_port()
+    );
+    let options = Options {
+        name_server: Some(address),
+        outbound_port: Some(closed),
+        without_certificate: true,
+        settings,
+        ..Options::default()
+    };
+    let server = TestServer::start_with(&[], &options);
+    let other = "other.test. 60 MX 10 other.test.\nother.test. 60 A 127.0.0.1\n";
+    let forbidden = "example.test. 60 CAA 0 issue \";\"\n";
+    for (records, state, text) in [
+        (String::new(), "ok", "no record"),
+        (forbidden.to_owned(), "problem", "of example.test allow no authority"),
+        (
+            format!("{forbidden}{HOST_NAME}. 60 CAA 0 iodef \"mailto:a@example.test\"\n"),
+            "ok",
+            "of mx.example.test",
+        ),
+    ] {
+        let _knot = Knot::start_at(address, ".", &format!("{other}{records}"));
+        let findings = json(&server, &["doctor"]);
+        let found = finding(&findings, &format!("CAA for {HOST_NAME}"));
+        assert!(found["state"] == state && found["text"].to_string().contains(text), "{found:#}");
+        assert_eq!(finding(&findings, "outgoing mail")["state"], "problem", "{findings:#}");
+    }
 }

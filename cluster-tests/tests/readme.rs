@@ -69,5 +69,6 @@ fn commands_of_readme_lead_to_green_doctor() {
         let _after = publish(&(host + &published));
         let findings = typed(doctor).succeeded().stdout;
         assert!(findings.contains("No problems; 0 checks without a result"), "{findings}");
+        assert_eq!(findings.matches("replace the self-signed certificate").count(), 3, "{findings}");
     });
 }

@@ -12,6 +12,7 @@ pub mod console;
 pub mod data_folder;
 pub mod demo;
 pub mod doctor;
+pub mod host_records;
 pub mod http;
 pub mod imap;
 pub mod jmap;

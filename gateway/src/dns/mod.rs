@@ -20,7 +20,7 @@ pub(crate) mod test_zone;
 mod tests;
 
 pub use mx::{HostOrder, MxRecord, RouteError, order_hosts};
-pub use records::{LookupError, Records};
+pub use records::{CaaRecord, LookupError, Records};
 pub(crate) use resolver::interleave;
 pub use resolver::{DnsConfig, DnsError, MailHost, MailHosts, Resolver};
 pub use tsig_key::{TsigKey, TsigKeyError};

@@ -20,6 +20,17 @@ pub struct LookupError {
 /// Result of a lookup. An empty list means that there are no such records, or no such name.
 pub type Records<T> = Result<Vec<T>, LookupError>;
 
+/// A CAA record (RFC 8659 §4.1).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CaaRecord {
+    /// Whether an authority that does not know the tag must not issue.
+    pub is_critical: bool,
+    /// In lower case, such as `issue`.
+    pub tag: String,
+    /// As published; it may contain control characters.
+    pub value: String,
+}
+
 impl Resolver {
     /// Returns the TXT records of a name, each with its strings joined.
     pub async fn txt(&self, name: &str) -> Records<Vec<u8>> {
@@ -46,6 +57,19 @@ impl Resolver {
             _ => None,
         };
         self.records(name, RecordType::SRV, host).await
+    }
+
+    /// Returns the CAA records of a name, not those of its parents.
+    pub async fn caa(&self, name: &str) -> Records<CaaRecord> {
+        let record = |data: &RData| match data {
+            RData::CAA(record) => Some(CaaRecord {
+                is_critical: record.issuer_critical,
+                tag: record.tag.to_ascii_lowercase(),
+                value: String::from_utf8_lossy(&record.value).into_owned(),
+            }),
+            _ => None,
+        };
+        self.records(name, RecordType::CAA, record).await
     }
 
     /// Returns the TLSA records of a name, without their validation status.

@@ -41,7 +41,7 @@ pub(crate) mod tls;
 
 pub use config::OutboundConfig;
 pub use content::Content;
-pub use own_tlsa::{TlsaComparison, compare_tlsa};
+pub use own_tlsa::{TlsaComparison, compare_tlsa, tlsa_of_key};
 pub use reply_rules::{ReplyAction, ReplyRule};
 pub use request::{ClaimCheck, DeliveryRequest, DeliveryResult, RecipientResult};
 pub use route::{Destination, MailRoute, RouteHost, Router};

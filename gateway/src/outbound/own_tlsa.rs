@@ -39,9 +39,12 @@ pub async fn compare_tlsa(
     let published = records.iter().map(ToString::to_string).collect();
     let verifier = DaneVerifier::new(records, vec![name.clone()]);
     let is_match = verifier.verify_server_cert(leaf, issuers, &name, &[], UnixTime::now()).is_ok();
-    let proposed = ParsedCertificate::try_from(leaf).map(|parsed| {
-        let hash = digest(&SHA256, &parsed.subject_public_key_info()).as_ref().to_vec();
-        TLSA::new(CertUsage::DaneEe, Selector::Spki, Matching::Sha256, hash).to_string()
-    });
-    Ok(Some(TlsaComparison { published, is_match, proposed: proposed.unwrap_or_default() }))
+    Ok(Some(TlsaComparison { published, is_match, proposed: tlsa_of_key(leaf).unwrap_or_default() }))
+}
+
+/// Returns the value of a TLSA record for the key of a certificate (RFC 7672 §3.1.1); `None` if it is malformed.
+pub fn tlsa_of_key(leaf: &CertificateDer<'_>) -> Option<String> {
+    let key = ParsedCertificate::try_from(leaf).ok()?.subject_public_key_info();
+    let hash = digest(&SHA256, &key).as_ref().to_vec();
+    Some(TLSA::new(CertUsage::DaneEe, Selector::Spki, Matching::Sha256, hash).to_string())
 }

@@ -6,12 +6,15 @@ use std::path::PathBuf;
 use super::connection::{ClientConnection, ConnectOptions};
 use super::route_config::{AddressFamily, DomainPattern, RouteConfig, TlsPolicy};
 use super::route_rules::RouteRule;
+use super::tls;
 use crate::limits::STRICT_SENDER_TIMEOUT;
-use crate::net::TlsError;
+use crate::net::{TlsError, VerifiedTls};
 
-/// Sends nothing but its greeting.
+/// Sends nothing but its greeting. Verifies the certificate after the handshake: after a failed one, Sterna would stop
+/// offering STARTTLS to this address, which other senders may share.
 pub struct StrictSender {
     rule: RouteRule,
+    verifier: VerifiedTls,
     helo_name: String,
 }
 
@@ -21,25 +24,30 @@ impl StrictSender {
         let config = RouteConfig {
             domains: DomainPattern::All,
             relay: None,
-            tls: TlsPolicy::Required,
-            authority,
+            tls: TlsPolicy::Opportunistic,
+            authority: None,
             source_addresses: Vec::new(),
             helo_name: None,
             first_family: AddressFamily::Ipv6,
         };
-        Ok(Self { rule: RouteRule::new(0, config)?, helo_name })
+        Ok(Self {
+            rule: RouteRule::new(0, config)?,
+            verifier: tls::trusting(authority.as_deref())?,
+            helo_name,
+        })
     }
 
     /// Connects, switches to TLS and verifies that the certificate is valid for `host`. Returns why mail would not be
     /// sent.
     pub async fn connect(&self, host: &str, address: SocketAddr) -> Result<(), String> {
-        let Self { rule, helo_name } = self;
+        let Self { rule, verifier, helo_name } = self;
         let options =
             ConnectOptions { host, address, helo_name, rule, tls: TlsPolicy::Required, login: None };
         match tokio::time::timeout(STRICT_SENDER_TIMEOUT, ClientConnection::open(options)).await {
             Ok(Ok(connection)) => {
+                let verified = verifier.check(connection.certificates(), host);
                 connection.quit().await;
-                Ok(())
+                verified.map_err(|error| error.to_string())
             }
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err("no answer".into()),

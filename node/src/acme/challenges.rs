@@ -10,6 +10,7 @@ use sterna_storage::certificates::{CertificateStore, Challenge, ChallengeAnswer}
 
 use super::error::OrderError;
 use crate::config::{AcmeDnsSection, AcmeSection, ChallengeKind};
+use crate::host_records::reverse_name;
 
 /// The published answers of one order.
 pub(super) struct PublishedChallenges<'a> {
@@ -102,17 +103,7 @@ fn dns_updater(settings: &AcmeDnsSection) -> anyhow::Result<DnsUpdater> {
 /// Returns the server name that the authority requests in a TLS handshake: an address is written as in reverse DNS
 /// (RFC 8738 §6).
 fn tls_server_name(identifier: &str) -> String {
-    match identifier.parse() {
-        Ok(IpAddr::V4(address)) => {
-            let [a, b, c, d] = address.octets();
-            format!("{d}.{c}.{b}.{a}.in-addr.arpa")
-        }
-        Ok(IpAddr::V6(address)) => {
-            let octets = address.octets().into_iter().rev();
-            octets.map(|octet| format!("{:x}.{:x}.", octet & 15, octet >> 4)).collect::<String>() + "ip6.arpa"
-        }
-        Err(_) => identifier.to_ascii_lowercase(),
-    }
+    identifier.parse::<IpAddr>().map_or_else(|_| identifier.to_ascii_lowercase(), reverse_name)
 }
 
 #[cfg(test)]

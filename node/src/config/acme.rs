@@ -146,6 +146,16 @@ impl AcmeSection {
         std::iter::once(default).chain(self.domain.iter().map(|domain| text(&domain.names))).collect()
     }
 
+    /// Returns the names of the authority in CAA records, the usual one first; none if they are not known.
+    pub fn caa_issuers(&self) -> &'static [&'static str] {
+        let directory = url::Url::parse(&self.directory).ok();
+        match directory.as_ref().and_then(url::Url::host_str).unwrap_or_default() {
+            host if host.ends_with(".api.letsencrypt.org") => &["letsencrypt.org"],
+            host if host.ends_with(".pki.goog") => &["pki.goog"],
+            _ => &[],
+        }
+    }
+
     /// Returns invalid combinations.
     pub(super) fn check(&self) -> Vec<InvalidSetting> {
         let mut wrong = Vec::new();

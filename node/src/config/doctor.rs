@@ -18,7 +18,7 @@ pub struct DoctorSection {
     pub outbound_domain: Option<DomainName>,
     /// NTP server with which a check compares the clock.
     pub time_server: Option<SocketAddr>,
-    /// PEM file with an additional CA certificate for the checks by HTTPS.
+    /// PEM file with an additional CA certificate for the checks that use TLS.
     pub authority: Option<PathBuf>,
 }
 

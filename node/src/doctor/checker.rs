@@ -11,12 +11,14 @@ use sterna_gateway::net::ip_network::Network;
 use sterna_storage::types::{DomainName, Timestamp};
 
 use super::blocklists::{check_listings, check_networks};
+use super::caa::Orders;
 use super::domain::check_domain;
-use super::finding::Finding;
+use super::finding::{ADDRESS, Finding, SERVER, State};
 use super::host::{check_host, check_outbound};
 use super::lookup::addresses;
 use super::machine::{check_certificates, check_clock, check_disk};
 use super::strict::check_tlsa;
+use super::tls_ports::{ClientPort, TlsClient};
 use super::web::WebClient;
 use crate::config::Config;
 use crate::http::types::{DnsRecord, RelayTarget};
@@ -30,7 +32,13 @@ pub struct CheckSettings {
     pub tls: Option<ServerTls>,
     /// Port of mail hosts: 25, except in tests.
     mail_port: u16,
+    host_name: DomainName,
     public_names: Vec<DomainName>,
+    /// The name that mail programs use; `None`: the first mail host.
+    client_host: Option<DomainName>,
+    client_ports: Vec<ClientPort>,
+    is_self_signed: bool,
+    orders: Orders,
     blocklists: Vec<BlocklistConfig>,
     /// Addresses from which mail leaves, besides those of the mail hosts.
     public_addresses: Vec<Network>,
@@ -47,7 +55,12 @@ impl CheckSettings {
             dns: config.dns.dns_config(&config.outbound),
             tls: None,
             mail_port: config.outbound.port,
+            host_name: config.host_name(),
             public_names: config.public_names(),
+            client_host: config.public.host_name.clone(),
+            client_ports: ClientPort::all_of(config),
+            is_self_signed: !config.acme.enabled && config.tls.certificate.is_none(),
+            orders: Orders::of(config),
             blocklists: config.policy.dnsbl.clone(),
             public_addresses: config.outbound.public_addresses.clone(),
             outbound_domain: config.doctor.outbound_domain.clone(),
@@ -73,7 +86,8 @@ impl Checker {
     /// Checks the machine of the server: certificates, disk, clock, and whether and from where mail can leave.
     pub async fn machine(&self) -> Vec<Finding> {
         let Self { resolver, settings } = self;
-        let (clock, outbound, listings) = tokio::join!(
+        let (issuers, clock, outbound, listings) = tokio::join!(
+            settings.orders.check(resolver),
             check_clock(settings.time_server),
             check_outbound(resolver, settings.outbound_domain.as_ref(), settings.mail_port),
             check_networks(resolver, &settings.blocklists, &settings.public_addresses),
@@ -85,23 +99,53 @@ impl Checker {
         );
         let records = records.await;
         findings.extend(records.into_iter().flatten());
+        findings.extend(issuers);
         findings.extend([check_disk(&settings.data), clock, outbound]);
         findings.extend(listings);
         findings
     }
 
-    /// Looks at mail hosts as other mail servers do.
+    /// Looks at mail hosts as other mail servers and mail programs do. The first one is of the primary region.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
-        join_all(hosts.iter().map(|host| self.host(host))).await.concat()
+        let Self { resolver, settings } = self;
+        let Some(first) = hosts.first() else { return Vec::new() };
+        let tls = TlsClient::new(
+            settings.host_name.as_str(),
+            settings.authority.as_deref(),
+            settings.is_self_signed,
+        );
+        let client_host = settings.client_host.as_ref().map_or(first.as_str(), DomainName::as_str);
+        let ports = async {
+            match &tls {
+                Ok(_) if settings.client_ports.is_empty() => Vec::new(),
+                Ok(tls) => tls.check_ports(resolver, client_host, &settings.client_ports).await,
+                Err(error) => {
+                    let text = format!("{error}: the certificates of the ports are not checked");
+                    vec![
+                        Finding::new(SERVER, "TLS", State::Problem, text)
+                            .with_cure("correct doctor.authority"),
+                    ]
+                }
+            }
+        };
+        let checks = join_all(hosts.iter().map(|host| self.host(host, tls.as_ref().ok())));
+        let (mut findings, ports) = tokio::join!(checks, Box::pin(ports));
+        match hosts.iter().position(|host| host == client_host) {
+            // A mail host has the finding about its addresses already.
+            Some(position) => findings[position].extend(ports.into_iter().filter(|one| one.check != ADDRESS)),
+            None => findings.push(ports),
+        }
+        findings.concat()
     }
 
-    async fn host(&self, host: &str) -> Vec<Finding> {
+    async fn host(&self, host: &str, tls: Option<&TlsClient>) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let listings = async {
             let found = addresses(resolver, host).await.unwrap_or_default();
             check_listings(resolver, &settings.blocklists, host, &found).await
         };
-        let (findings, listings) = tokio::join!(check_host(resolver, host, settings.mail_port), listings);
+        let (findings, listings) =
+            tokio::join!(check_host(resolver, host, settings.mail_port, tls), listings);
         [findings, listings].concat()
     }
 

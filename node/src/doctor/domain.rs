@@ -285,13 +285,8 @@ mod tests {
 
     #[test]
     fn keys_are_compared_without_their_white_space() {
-        let wanted = DnsRecord {
-            name: "s._domainkey.a.example".into(),
-            kind: "TXT".into(),
-            ttl_seconds: 60,
-            value: "v=DKIM1; k=rsa; p=AAAABBBB".into(),
-            required: true,
-        };
+        let wanted =
+            DnsRecord::new("s._domainkey.a.example".into(), "TXT", "v=DKIM1; k=rsa; p=AAAABBBB".into(), true);
         let texts = |found: &[&str]| found.iter().map(|text| text.as_bytes().to_vec()).collect::<Vec<_>>();
         let judge = |check: &str, found: &[&str]| match check {
             "DMARC" => judge_dmarc(&texts(found)).0,

@@ -2,27 +2,25 @@
 //! of another domain.
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 use sterna_gateway::dns::Resolver;
 use sterna_storage::types::DomainName;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::net::TcpStream;
 
 use super::finding::{Finding, SERVER, State};
-use super::lookup::{addresses, mail_host_addresses, unknown};
-
-/// Time for connecting and for the greeting. Other servers wait longer, but none should have to.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
+use super::lookup::{GREETING_TIMEOUT, addresses, mail_host_addresses, read_greeting, unknown};
+use super::tls_ports::TlsClient;
 
 /// Mail hosts of another domain that are tried.
 const OUTBOUND_HOSTS: usize = 2;
 
-/// Longest greeting line (RFC 5321 §4.5.3.1.5).
-const GREETING_OCTETS: u64 = 512;
-
 /// Checks a mail host. `port` is 25, except in tests.
-pub(super) async fn check_host(resolver: &Resolver, host: &str, port: u16) -> Vec<Finding> {
+pub(super) async fn check_host(
+    resolver: &Resolver,
+    host: &str,
+    port: u16,
+    tls: Option<&TlsClient>,
+) -> Vec<Finding> {
     let found = match mail_host_addresses(resolver, host).await {
         Ok(found) => found,
         Err(finding) => return vec![finding],
@@ -31,7 +29,12 @@ pub(super) async fn check_host(resolver: &Resolver, host: &str, port: u16) -> Ve
     for address in found {
         let (name, greeting) =
             tokio::join!(check_name(resolver, host, address), check_greeting(host, (address, port).into()));
+        // Where no mail server greets, one finding is enough.
+        let tls = tls.filter(|_| greeting.state != State::Problem);
         findings.extend([name, greeting]);
+        if let Some(tls) = tls {
+            findings.push(tls.check_starttls(host, (address, port).into()).await);
+        }
     }
     findings
 }
@@ -88,12 +91,7 @@ pub(super) async fn check_outbound(resolver: &Resolver, domain: Option<&DomainNa
 
 pub(super) async fn check_greeting(host: &str, at: SocketAddr) -> Finding {
     let check = format!("port {} of {}", at.port(), at.ip());
-    let greeting = async {
-        let stream = TcpStream::connect(at).await?;
-        let mut line = Vec::new();
-        BufReader::new(stream.take(GREETING_OCTETS)).read_until(b'\n', &mut line).await?;
-        std::io::Result::Ok(String::from_utf8_lossy(line.trim_ascii()).into_owned())
-    };
+    let greeting = async { read_greeting(TcpStream::connect(at).await?).await };
     match tokio::time::timeout(GREETING_TIMEOUT, greeting).await {
         Ok(Ok(line)) if line.starts_with("220") => Finding::new(host, &check, State::Ok, line),
         Ok(Ok(line)) => {

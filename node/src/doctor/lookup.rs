@@ -1,11 +1,19 @@
 //! What the checks of domains and of hosts share.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use sterna_gateway::dns::{LookupError, Resolver};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
 use super::finding::{ADDRESS, Finding, State};
 use crate::http::types::DnsRecord;
+
+/// Time for connecting and for the greeting. Other servers wait longer, but none should have to.
+pub(super) const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longest greeting line (RFC 5321 §4.5.3.1.5).
+const GREETING_OCTETS: u64 = 512;
 
 /// Returns the names of the mail hosts in these MX records, in their order.
 pub fn mail_hosts(wanted: &[DnsRecord]) -> impl Iterator<Item = String> {
@@ -35,4 +43,11 @@ pub(super) async fn addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpA
     // Name servers rotate records, and equal results must give equal findings.
     found.sort_unstable();
     Ok(found)
+}
+
+/// Reads the first line that a server sends.
+pub(super) async fn read_greeting(stream: impl AsyncRead + Unpin) -> std::io::Result<String> {
+    let mut line = Vec::new();
+    BufReader::new(stream.take(GREETING_OCTETS)).read_until(b'\n', &mut line).await?;
+    Ok(String::from_utf8_lossy(line.trim_ascii()).into_owned())
 }

@@ -2,11 +2,13 @@
 //! mail servers do.
 //!
 //! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `relay` that of a domain that relays
-//! its mail, `web` what it serves by HTTPS, `host` a mail host, `strict` its TLS, `blocklists` its addresses, `server`
-//! what the server says of itself, `machine` its certificates, disk and clock; [`Checker`] combines them. [`Doctor`] runs
-//! all checks and stores the result, `history` compares it with earlier ones, `schedule` starts it each day.
+//! its mail, `web` what it serves by HTTPS, `host` a mail host, `strict` and `tls_ports` its TLS, `blocklists` its
+//! addresses, `server` what the server says of itself, `machine` its certificates, disk and clock, `caa` whether it can get
+//! certificates; [`Checker`] combines them. [`Doctor`] runs all checks and stores the result, `history` compares it
+//! with earlier ones, `schedule` starts it each day.
 
 mod blocklists;
+mod caa;
 mod checker;
 mod domain;
 mod finding;
@@ -21,6 +23,7 @@ mod service;
 mod strict;
 #[cfg(test)]
 mod tests;
+mod tls_ports;
 mod web;
 
 pub use checker::{CheckSettings, Checker};

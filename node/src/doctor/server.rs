@@ -72,3 +72,55 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     Finding::new(SERVER, "versions", State::Problem, text)
         .with_cure("finish the upgrade: see docs/cluster.md")
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use sterna_storage::cluster::{Fingerprint, Site};
+    use sterna_storage::kv::DataFormat;
+    use sterna_storage::raft::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn group_with_voters_and_no_leader_is_problem() {
+        for (leader, voters, expected) in [
+            (Some(1), vec![1, 2, 3], State::Ok),
+            (None, vec![1, 2, 3], State::Problem),
+            (None, vec![], State::Ok),
+        ] {
+            let group = json!({
+                "name": "mail", "role": "follower", "leader": leader, "term": 1, "voters": voters,
+                "learners": [], "applied_entries": 0,
+            });
+            let node = json!({ "id": 2, "address": "b:1", "state": "member", "answers": false });
+            let view = json!({ "id": "c", "node": 1, "authority": "", "nodes": [node], "groups": [group] });
+            let findings = check_cluster(&serde_json::from_value(view).expect("a view"));
+            let states: Vec<_> = findings.iter().map(|one| (&*one.check, one.state)).collect();
+            assert_eq!(states, [("cluster", State::Problem), ("quorum", expected)]);
+        }
+    }
+
+    #[test]
+    fn older_node_is_problem_until_removed() {
+        let time = Timestamp::from_secs(0);
+        let node = |id, data_format, removed| Node {
+            id: NodeId(id),
+            address: "a.example:1".to_owned().try_into().expect("an address"),
+            key: Fingerprint([0; 32]),
+            certified_until: time,
+            joined: time,
+            removed,
+            data_format,
+            site: Site::default(),
+        };
+        let check = |removed| {
+            check_versions(&[
+                node(1, DataFormat::UNREFERENCED_BY_TIME, None),
+                node(2, DataFormat::FIRST, removed),
+            ])
+        };
+        assert_eq!((check(None).state, check(Some(time)).state), (State::Problem, State::Ok));
+        assert!(check(None).text.contains("older release: 2;"));
+    }
+}

@@ -171,7 +171,7 @@ mod tests {
         let client = WebClient { resolver: &resolver, authority: Some(authority.path()), port: at.port() };
         let judge = async |page: &Page, domain: &str, policy: &str| {
             let (name, value) = (format!("_mta-sts.{domain}"), announcement(policy));
-            let wanted = [DnsRecord { name, kind: "TXT".into(), ttl_seconds: 60, value, required: true }];
+            let wanted = [DnsRecord::new(name, "TXT", value, true)];
             client.judge(page, domain, &wanted, &[at.ip()]).await
         };
         for page in &PAGES {

@@ -21,6 +21,7 @@ use crate::backups::BackupService;
 use crate::client_setup::ClientSetup;
 use crate::cluster::ClusterNode;
 use crate::doctor::Doctor;
+use crate::host_records::HostRecords;
 use crate::jmap::JmapContext;
 use crate::mail_hosts::{MailHostSource, MailHosts};
 use crate::server::readiness::Readiness;
@@ -68,6 +69,8 @@ pub struct ApiState {
     pub public_names: Vec<DomainName>,
     /// Addresses for SPF records, besides those in the MX records.
     pub public_addresses: Vec<Network>,
+    /// Further DNS records of those names.
+    pub host_records: HostRecords,
     /// Ports on which this installation accepts mail from other servers.
     pub mx_ports: Vec<u16>,
     /// Services for mail programs, with their ports, for SRV records.

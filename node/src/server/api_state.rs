@@ -15,6 +15,7 @@ use super::region_merge::RegionMerge;
 use crate::client_setup::ClientSetup;
 use crate::config::{Config, MetadataEngine};
 use crate::doctor::{CheckSettings, Doctor, run_daily};
+use crate::host_records::HostRecords;
 use crate::http::{ApiState, RegionState, auth};
 use crate::jmap::JmapContext;
 
@@ -53,6 +54,7 @@ pub(super) fn api_state(
         host_name: config.host_name(),
         public_names: config.public_names(),
         public_addresses: config.outbound.public_addresses.clone(),
+        host_records: HostRecords::of(config),
         // A load balancer may listen on the usual port.
         mx_ports: config.smtp.mx.iter().map(SocketAddr::port).chain([25]).collect(),
         mail_services: config.mail_services(),

@@ -59,6 +59,9 @@ pub enum DomainCommand {
     Dns {
         /// Domain name
         name: DomainName,
+        /// Also print the server's addresses and its PTR, CAA and TLSA records, as comments
+        #[arg(long)]
+        all: bool,
     },
     /// Publish the DNS records at a name server (RFC 2136), after showing what changes
     Publish(PublishArgs),

@@ -48,7 +48,7 @@ impl ApiCommands {
                 let result = deleting.await?;
                 self.changed(&format!("Domain {name} is deleted."), &result)
             }
-            DomainCommand::Dns { name } => self.dns(&name).await,
+            DomainCommand::Dns { name, all } => self.dns(&name, all).await,
             DomainCommand::Publish(given) => self.publish(config, &given).await,
             DomainCommand::Recipients { name } => self.list_recipients(&name).await,
             DomainCommand::AddRecipient { addresses } => self.change_each(&addresses, true).await,
@@ -136,8 +136,8 @@ impl ApiCommands {
         self.warn_of_missing(&targets).await
     }
 
-    async fn dns(&self, name: &DomainName) -> anyhow::Result<()> {
-        let records = self.client.get(&format!("{}/dns", at_domain(name))).await?;
+    async fn dns(&self, name: &DomainName, all: bool) -> anyhow::Result<()> {
+        let records = self.client.get(&format!("{}/dns?all={all}", at_domain(name))).await?;
         if self.output.json {
             return Ok(self.output.value(&records)?);
         }
@@ -148,7 +148,11 @@ impl ApiCommands {
                 _ => text("value"),
             };
             let (name, ttl, kind) = (text("name"), &record["ttl_seconds"], text("type"));
-            self.output.say(format!("{name}. {ttl} IN {kind} {value}"))?;
+            let line = format!("{name}. {ttl} IN {kind} {value}");
+            self.output.say(match record["note"].as_str() {
+                Some(note) => format!("; {line} ; {note}"),
+                None => line,
+            })?;
         }
         Ok(())
     }

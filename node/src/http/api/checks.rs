@@ -76,7 +76,7 @@ async fn domain_findings(
     name: &DomainName,
 ) -> ApiResult<Vec<Finding>> {
     let relay_to = load_or_404(admin, name).await?.relay.as_ref().map(RelayTarget::from);
-    let Json(records) = dns_records::list(Shared(admin.clone()), ApiPath(name.clone())).await?;
+    let Json(records) = dns_records::needed(Shared(admin.clone()), ApiPath(name.clone())).await?;
     Ok(checker.domain(name.as_str(), &records, relay_to.as_ref()).await)
 }
 

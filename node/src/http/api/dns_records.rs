@@ -2,6 +2,7 @@
 
 use axum::Json;
 use sterna_gateway::message::dkim;
+use sterna_gateway::net::ServerTls;
 use sterna_gateway::net::ip_network::Network;
 use sterna_gateway::reports;
 use sterna_storage::directory::Domain;
@@ -9,9 +10,9 @@ use sterna_storage::types::DomainName;
 
 use super::domain::load_or_404;
 use crate::http::error::{ApiError, ApiResult};
-use crate::http::extract::ApiPath;
+use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::Context;
-use crate::http::types::DnsRecord;
+use crate::http::types::{DnsQuery, DnsRecord};
 use crate::mail_hosts::MailHosts;
 use crate::tls_policy;
 
@@ -19,7 +20,24 @@ use crate::tls_policy;
 pub(in crate::http) async fn list(
     admin: Context,
     name: ApiPath<DomainName>,
+    query: ApiQuery<DnsQuery>,
 ) -> ApiResult<Json<Vec<DnsRecord>>> {
+    let Json(mut records) = needed(admin.clone(), name).await?;
+    if query.0.all == Some(true) {
+        let certificates = admin.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
+        records.extend(admin.host_records.with_certificates(&certificates).into_iter().map(|one| {
+            let required = !["CAA", "TLSA"].contains(&one.kind);
+            DnsRecord {
+                note: Some(one.note.to_owned()),
+                ..DnsRecord::new(one.name, one.kind, one.value, required)
+            }
+        }));
+    }
+    Ok(Json(records))
+}
+
+/// Returns the records that can be published as they are.
+pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Vec<DnsRecord>>> {
     let domain = load_or_404(&admin, &name.0).await?;
     if !admin.host_name.as_str().contains('.') {
         let text = format!(
@@ -113,7 +131,7 @@ fn record(name: String, kind: &str, value: String) -> DnsRecord {
         "CNAME" => name.starts_with("mta-sts."),
         _ => !name.starts_with("_smtp._tls."),
     };
-    DnsRecord { name, kind: kind.to_owned(), ttl_seconds: 3600, value, required }
+    DnsRecord::new(name, kind, value, required)
 }
 
 #[cfg(test)]
@@ -159,6 +177,10 @@ mod tests {
             ("_imaps._tcp.example.org", "0 1 1993 mx1.example.org.")
         );
         let relayed = relay_records(&name, &hosts);
+        let fields = |one: &DnsRecord| (one.priority, one.weight, one.port, one.target.clone());
+        assert_eq!(fields(&found[0]), (Some(0), Some(1), Some(1993), Some("mx1.example.org".into())));
+        assert_eq!(fields(&relayed[2]), (Some(30), None, None, Some("mx.example.net".into())));
+        assert_eq!(fields(&record("a".into(), "TXT", "1 2 3 a.".into())), (None, None, None, None));
         let values_relayed = relayed.iter().map(|record| &*record.value);
         assert!(values_relayed.eq(["20 mx1.example.org.", "20 mx2.example.org.", "30 mx.example.net."]));
         assert_eq!(values("TXT").next(), Some("v=spf1 mx ip4:192.0.2.7 ip6:2001:db8::/64 -all"));

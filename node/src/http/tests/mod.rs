@@ -108,6 +108,7 @@ impl Server {
             host_name: "mx.example.net".parse().expect("name"),
             public_names: vec!["mx.example.net".parse().expect("name")],
             public_addresses: Vec::new(),
+            host_records: Default::default(),
             mx_ports: vec![25],
             mail_services: Config::default().mail_services(),
             has_client_setup: false,

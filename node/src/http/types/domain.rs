@@ -237,7 +237,7 @@ impl From<AlgorithmView> for DkimAlgorithm {
 pub struct DnsRecord {
     /// Name, without a trailing dot.
     pub name: String,
-    /// `MX`, `TXT`, `SRV`.
+    /// Such as `MX`, `TXT`, `SRV`, `CNAME`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Time to live.
@@ -247,6 +247,40 @@ pub struct DnsRecord {
     /// `false` if mail arrives and is trusted without it.
     #[serde(default)]
     pub required: bool,
+    /// Priority of an MX or SRV record. Like the next three, it is a part of `value`.
+    #[serde(default)]
+    pub priority: Option<u16>,
+    /// Weight of an SRV record.
+    #[serde(default)]
+    pub weight: Option<u16>,
+    /// Port of an SRV record.
+    #[serde(default)]
+    pub port: Option<u16>,
+    /// Host to which an MX, SRV, CNAME or PTR record leads, without a trailing dot.
+    #[serde(default)]
+    pub target: Option<String>,
+    /// For the records that `all` adds: where or on what condition to publish it. Do not publish these unread.
+    #[serde(default)]
+    pub note: Option<String>,
+}
+
+impl DnsRecord {
+    /// Creates one without a note, and splits its value into fields.
+    pub fn new(name: String, kind: &str, value: String, required: bool) -> Self {
+        let has_target = ["MX", "SRV", "CNAME", "PTR"].contains(&kind);
+        let mut parts: Vec<&str> = value.split(' ').filter(|_| has_target).collect();
+        let target = parts.pop().map(|host| host.trim_end_matches('.').to_owned());
+        let [priority, weight, port] = [0, 1, 2].map(|index: usize| parts.get(index)?.parse::<u16>().ok());
+        let kind = kind.to_owned();
+        Self { name, kind, ttl_seconds: 3600, value, required, priority, weight, port, target, note: None }
+    }
+}
+
+/// Query of the DNS records.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct DnsQuery {
+    /// Whether to add the server's addresses and its PTR, CAA and TLSA records, each with a `note`.
+    pub all: Option<bool>,
 }
 
 /// A domain alias.

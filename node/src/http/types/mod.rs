@@ -55,8 +55,8 @@ pub use deleted::{
 };
 pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
 pub use domain::{
-    AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsRecord, DomainChange, DomainView, NewDkimView,
-    NewDomainView,
+    AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord, DomainChange, DomainView,
+    NewDkimView, NewDomainView,
 };
 pub use group::{
     AddressGroupView, GroupChange, GroupMemberView, MembersChange, MembersChanged, NewGroupView,

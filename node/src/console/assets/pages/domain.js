@@ -10,7 +10,7 @@ import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, con
 export async function showDomain(name, session) {
   const [domain, records] = await Promise.all([
     get(path(['domains', name])),
-    get(path(['domains', name, 'dns'])).catch((error) => error),
+    get(path(['domains', name, 'dns'], { all: true })).catch((error) => error),
   ]);
   const below = h('div', { class: 'row small muted' },
     badge(domain.enabled ? t('Active') : t('Disabled'), domain.enabled ? 'good' : 'warn'), h('span', {}, t('created {date}', { date: date(domain.created) })));
@@ -42,12 +42,24 @@ function checks(name) {
 function dns(records) {
   if (!Array.isArray(records)) return card(t('DNS records'), h('p', { class: 'body' }, records.message));
   const quoted = (record) => (record.type === 'TXT' ? (record.value.match(/.{1,250}/g) ?? ['']).map((part) => `"${part}"`).join(' ') : record.value);
-  const zone = records.map((one) => `${one.name}. ${one.ttl_seconds} IN ${one.type} ${quoted(one)}`).join('\n');
+  const zone = records.filter((one) => !one.note).map((one) => `${one.name}. ${one.ttl_seconds} IN ${one.type} ${quoted(one)}`).join('\n');
+  const value = (record) => record.target ?? record.value;
+  const numbers = (record) => [[t('Priority'), record.priority], [t('Weight'), record.weight], [t('Port'), record.port]]
+    .filter(([, number]) => Number.isInteger(number)).map(([label, number]) => h('span', {}, `${label} `, h('span', { class: 'code' }, String(number))));
+  const address = t('Needed once for the server, unless a load balancer has this name');
+  const notes = {
+    A: address,
+    AAAA: address,
+    PTR: t('Set by the provider of the address; the name must lead back to the address'),
+    CAA: t('Other authorities then cannot issue for this name, its aliases and names below it'),
+    TLSA: t('Only with DNSSEC, and if all nodes have this key and keep it on renewal'),
+  };
+  const details = (record) => (record.note ? [notes[record.type] ?? record.note] : numbers(record));
   const columns = [
     [t('Name'), (record) => h('span', { class: 'code break' }, record.name), 'wide'],
     [t('Type'), (record) => [record.type, ' ', !record.required && badge(t('Optional'))]],
-    [t('Value'), (record) => h('span', { class: 'code break' }, record.value)],
-    ['', (record) => button(t('Copy'), () => copy(record.value), 'plain'), 'actions'],
+    [t('Value'), (record) => [h('span', { class: 'code break' }, value(record)), details(record).length > 0 && h('div', { class: 'row small muted' }, details(record))]],
+    ['', (record) => button(t('Copy'), () => copy(value(record)), 'plain'), 'actions'],
   ];
   const title = cardTitle(t('DNS records to publish'), button(t('Copy as zone file'), () => copy(zone), 'plain'));
   return card(title, table(columns, records, t('DNS records to publish')));
