@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sterna_gateway::deliver::Deliverer;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
 use sterna_gateway::login::Authenticator;
 use sterna_gateway::net::{Drain, MemoryBudget, ServerTls};
@@ -33,6 +34,8 @@ pub struct SessionResources {
 pub struct NodeContext {
     /// The stores.
     pub stores: Stores,
+    /// Accepts messages. A node has only one: it hands new queue entries to the worker.
+    pub deliverer: Deliverer,
     /// Checks logins.
     pub authenticator: Authenticator,
     /// Certificates for TLS.

@@ -30,7 +30,6 @@ use super::api_state::{admin_token, api_state, spawn_doctor};
 use super::client_admission::ClientAdmission;
 use super::closable_port;
 use super::context::{NodeContext, SessionResources};
-use super::mail_delivery::deliverer;
 use crate::acme;
 use crate::client_setup;
 use crate::config::{Config, ManageSieveSection};
@@ -87,7 +86,7 @@ pub(super) fn bind(
     early: Option<OpenedEarly>,
 ) -> anyhow::Result<Vec<BoundListener>> {
     let mut ports = Ports { drain: runtime.drain.clone(), clients: Arc::clone(clients), bound: Vec::new() };
-    let deliverer = deliverer(runtime);
+    let deliverer = runtime.deliverer.clone();
     let submission = bind_smtp(config, runtime, &deliverer, early.is_none(), &mut ports)?;
     bind_pop3(config, runtime, &mut ports)?;
     let imap = bind_imap(config, runtime, &mut ports)?;

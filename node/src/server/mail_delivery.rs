@@ -1,6 +1,6 @@
 //! Creates what delivers mail: to local mailboxes, and from the queue to other servers.
 
-use sterna_gateway::deliver::{Deliverer, DelivererParts};
+use sterna_gateway::deliver::Deliverer;
 use sterna_gateway::dns::Resolver;
 use sterna_gateway::mta_sts::StsPolicies;
 use sterna_gateway::outbound::{Outbound, trusting_tls};
@@ -16,13 +16,6 @@ use crate::list_pages;
 
 /// Port of the hosts that publish TLS policies.
 const HTTPS_PORT: u16 = 443;
-
-/// Creates what accepts messages and stores them in mailboxes or in the queue.
-pub(super) fn deliverer(runtime: &NodeContext) -> Deliverer {
-    let Stores { mail_db: database, bodies, mail, queue, .. } = runtime.stores.clone();
-    let (drain, trace) = (runtime.drain.clone(), runtime.trace.clone());
-    Deliverer::new(DelivererParts { database, bodies, mail, queue, drain, trace })
-}
 
 /// Creates what runs mail filter scripts, and sends messages of this server to its users.
 pub(super) fn mail_filter(config: &Config, runtime: &NodeContext, deliverer: &Deliverer) -> MailFilter {
@@ -49,7 +42,7 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
         let cache = PolicyCache::new(runtime.stores.mail_db.clone());
         outbound.follow_policies(StsPolicies::new(resolver, cache, trusting_tls(None)?, HTTPS_PORT));
     }
-    let deliverer = deliverer(runtime);
+    let deliverer = runtime.deliverer.clone();
     let Stores { mail_db: database, bodies, queue, directory, .. } = runtime.stores.clone();
     let budget = runtime.budget.clone();
     let filter = mail_filter(config, runtime, &deliverer);
@@ -75,6 +68,6 @@ pub(super) fn report_sender(config: &Config, runtime: &NodeContext) -> anyhow::R
         database: runtime.stores.mail_db.clone(),
         resolver: Resolver::new(&config.dns.dns_config(&config.outbound))?,
         directory: runtime.stores.directory.clone(),
-        deliverer: deliverer(runtime),
+        deliverer: runtime.deliverer.clone(),
     })
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use sterna_gateway::deliver::{Deliverer, DelivererParts};
 use sterna_gateway::dns::Resolver;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
 use sterna_gateway::login::Authenticator;
@@ -212,8 +213,7 @@ impl NodeStart<'_> {
                     .context("opening the holding store")?;
                 let drain = runtime.drain.clone();
                 runtime.drain.spawn(async move { queue_runs.run(drain).await });
-                let notices =
-                    mail_delivery::mail_filter(config, &runtime, &mail_delivery::deliverer(&runtime));
+                let notices = mail_delivery::mail_filter(config, &runtime, &runtime.deliverer);
                 mailbox_upkeep::spawn(runtime.stores.clone(), notices, &workers.tasks, workers.stop.clone());
                 if config.reports.send {
                     let (sender, drain) =
@@ -244,7 +244,11 @@ impl NodeStart<'_> {
             true => None,
             false => Some(backup_service(config, &stores, cluster.as_ref())?),
         };
+        let Stores { mail_db: database, bodies, mail, queue, .. } = stores.clone();
+        let parts =
+            DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
         Ok(NodeContext {
+            deliverer: Deliverer::new(parts),
             stores,
             authenticator,
             tls,
