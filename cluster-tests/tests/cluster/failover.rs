@@ -2,6 +2,7 @@
 
 use std::io::Read as _;
 use std::net::TcpListener;
+use std::time::Instant;
 
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
@@ -10,6 +11,7 @@ use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::test_env::print_uncaptured;
 
 use super::support::{assert_has, deliver};
 use crate::bucket::{server, support};
@@ -57,10 +59,12 @@ fn killed_node_leaves_its_delivery_to_another() {
     let (mut delivery, _) = wait_for("a delivery", || listener.accept().ok());
     delivery.set_nonblocking(false).expect("a socket");
     cluster.nodes[0].kill();
+    let killed = Instant::now();
     assert_eq!(delivery.read(&mut [0]).expect("it is closed"), 0);
     drop((delivery, listener));
     let sink = Sink::accepting(remote, port);
     assert_eq!(sink.wait_for(1).len(), 1);
+    print_uncaptured(&format!("delivered by another node {:.1?} after the kill", killed.elapsed()));
     wait_for("an empty queue", || mail::queue(&cluster.nodes[1]).is_empty().then_some(()));
     assert_eq!(sink.messages().len(), 1);
 }

@@ -35,7 +35,8 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            takeover_timeout: Duration::from_secs(30),
+            // Four intervals. With the one before the last heartbeat is seen, claims are free within 25 seconds.
+            takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }
     }

@@ -45,7 +45,12 @@ impl Queue {
             heartbeat::beat(tx, self.inner.incarnation);
             Ok(())
         });
-        beat.await?;
+        let (begun, outcome) = (clock(), beat.await);
+        if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
+            // The store was unavailable, perhaps for the other nodes too: that time does not count against them.
+            self.inner.sightings.lock().clear();
+        }
+        outcome?;
         let mut freed = 0;
         for (incarnation, seen) in self.expired(clock, self.inner.config.takeover_timeout).await? {
             freed += self.take_over(incarnation, seen).await?;

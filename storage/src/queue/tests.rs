@@ -261,15 +261,31 @@ async fn claims_of_stopped_node_are_taken_over() {
     let start = Instant::now();
     let after = |secs| start + Duration::from_secs(secs);
     assert_eq!(two.beat_and_take_over(|| start).await.expect("reads"), 0);
-    assert_eq!(two.beat_and_take_over(|| after(29)).await.expect("reads"), 0);
-    one.beat_and_take_over(|| after(29)).await.expect("beats");
+    assert_eq!(two.beat_and_take_over(|| after(17)).await.expect("reads"), 0);
+    one.beat_and_take_over(|| after(17)).await.expect("beats");
     assert_eq!(two.beat_and_take_over(|| after(31)).await.expect("reads"), 0, "the heartbeat has changed");
-    assert_eq!(two.beat_and_take_over(|| after(60)).await.expect("reads"), 0);
-    assert_eq!(two.beat_and_take_over(|| after(61)).await.expect("reads"), 1);
+    assert_eq!(two.beat_and_take_over(|| after(48)).await.expect("reads"), 0);
+    assert_eq!(two.beat_and_take_over(|| after(49)).await.expect("reads"), 1);
     assert!(matches!(one.check_claim(&claim).await, Err(Error::NotFound(_))));
     let taken = two.claim_due(at(0), 10).await.expect("reads").remove(0);
     assert!(matches!(one.remove(&claim).await, Err(Error::NotFound(_))));
     two.remove(&taken).await.expect("holds");
+}
+
+#[tokio::test]
+async fn outage_of_store_causes_no_takeover() {
+    let house = Fixture::new().await;
+    let (one, two) = (house.queue(false).await, house.queue(false).await);
+    house.put(&one, 1, 0, Bytes::new()).await;
+    let claim = one.claim_due(at(0), 10).await.expect("reads").remove(0);
+    let start = Instant::now();
+    two.beat_and_take_over(|| start).await.expect("reads");
+    // The next heartbeat takes a minute.
+    let seconds = std::cell::Cell::new(5);
+    let clock = || start + Duration::from_secs(seconds.replace(65));
+    assert_eq!(two.beat_and_take_over(clock).await.expect("reads"), 0);
+    one.check_claim(&claim).await.expect("holds");
+    assert_eq!(two.beat_and_take_over(|| start + Duration::from_secs(85)).await.expect("reads"), 1);
 }
 
 #[tokio::test]
