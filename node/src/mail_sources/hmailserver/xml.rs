@@ -291,7 +291,7 @@ mod tests {
 
     const FILE: &str = r#"<Backup><BackupInformation Mode="7" />
         <Domains><Domain Name="a.example" Active="1" Postmaster="" MaxSize="2">
-        <Accounts><Account Name="ann@a.example" Active="1" Password="x" PasswordEncryption="2" VacationMessage="R&D">
+        <Accounts><Account Name="ann@a.example" Active="1" Password="x" PasswordEncryption="1" VacationMessage="R&D">
         <Rules><Rule Name="one" /><Rule Name="two" /></Rules>
         <Folders><Folder Name="INBOX" Subscribed="1">
         <Folders><Folder Name="Entw&amp;APw-rfe" Subscribed="0" /></Folders>
