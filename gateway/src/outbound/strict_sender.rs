@@ -31,7 +31,7 @@ impl StrictSender {
             first_family: AddressFamily::Ipv6,
         };
         Ok(Self {
-            rule: RouteRule::new(0, config)?,
+            rule: RouteRule { tls: Some(tls::verified_later()?), ..RouteRule::new(0, config)? },
             verifier: tls::trusting(authority.as_deref())?,
             helo_name,
         })

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
@@ -14,7 +14,13 @@ use crate::net::{TlsError, VerifiedTls};
 /// Returns the configuration for opportunistic TLS (RFC 7435), which protects against passive eavesdropping
 /// only. Server certificates are not verified: the host name itself comes from unauthenticated DNS.
 pub fn opportunistic() -> Result<Arc<ClientConfig>, rustls::Error> {
-    with_verifier(AnyCertificate(crate::net::crypto_provider()))
+    with_verifier(AnyCertificate { provider: crate::net::crypto_provider(), checks_signature: false })
+}
+
+/// Returns the configuration for a caller that verifies the certificate after the handshake. The server must prove that
+/// it has the certificate's key.
+pub(super) fn verified_later() -> Result<Arc<ClientConfig>, rustls::Error> {
+    with_verifier(AnyCertificate { provider: crate::net::crypto_provider(), checks_signature: true })
 }
 
 /// Returns the configuration for servers with certificates that this verifier checks.
@@ -59,11 +65,14 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     Ok(VerifiedTls::trusting(roots)?)
 }
 
-// Accepts every certificate, and does not check the signature with its key either: rustls cannot read
-// certificates of X.509 version 1 or with RSA keys below 2,048 bits, and without TLS the mail would leave in
-// plaintext.
+// Accepts every certificate.
 #[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+struct AnyCertificate {
+    provider: Arc<CryptoProvider>,
+    // Off for opportunistic TLS: rustls cannot read certificates of X.509 version 1 or with RSA keys below 2,048
+    // bits, and without TLS the mail would leave in plaintext.
+    checks_signature: bool,
+}
 
 impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
@@ -79,24 +88,40 @@ impl ServerCertVerifier for AnyCertificate {
 
     fn verify_tls12_signature(
         &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
+        if !self.checks_signature {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls12_signature(
+            message,
+            certificate,
+            signature,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn verify_tls13_signature(
         &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
+        if !self.checks_signature {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls13_signature(
+            message,
+            certificate,
+            signature,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
 
@@ -116,6 +141,30 @@ mod tests {
         let mut command = Command::new("openssl");
         command.args(arguments.split(' ')).current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null());
         command
+    }
+
+    #[tokio::test]
+    async fn later_verification_needs_key_of_certificate() {
+        let new = || rcgen::generate_simple_self_signed(["mx.example".to_owned()]).expect("a certificate");
+        let (own, other, provider) = (new(), new(), crate::net::crypto_provider());
+        for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
+            for (key, is_accepted) in [(&own.signing_key, true), (&other.signing_key, false)] {
+                let key = rustls_pki_types::PrivatePkcs8KeyDer::from(key.serialize_der());
+                let key = provider.key_provider.load_private_key(key.into()).expect("a key");
+                let presented = rustls::sign::CertifiedKey::new(vec![own.cert.der().clone()], key);
+                let server = rustls::ServerConfig::builder_with_provider(provider.clone())
+                    .with_protocol_versions(&[version])
+                    .expect("supported")
+                    .with_no_client_auth()
+                    .with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(presented)));
+                let (near, far) = tokio::io::duplex(1 << 16);
+                let client = tokio_rustls::TlsConnector::from(verified_later().expect("cryptography"));
+                let name = ServerName::try_from("mx.example").expect("a name");
+                let accepting = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(far);
+                let (connected, _) = tokio::join!(client.connect(name, near), accepting);
+                assert_eq!(connected.is_ok(), is_accepted, "{version:?}");
+            }
+        }
     }
 
     #[tokio::test]
