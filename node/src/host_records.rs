@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustls::sign::CertifiedKey;
-use sterna_gateway::net::is_valid_for;
+use sterna_gateway::net::presented_for;
 use sterna_gateway::outbound::tlsa_of_key;
 use sterna_storage::types::DomainName;
 
@@ -68,7 +68,7 @@ impl HostRecords {
     /// Returns the records. `loaded` are the certificates in use, the default one first.
     pub(crate) fn with_certificates(&self, loaded: &[Arc<CertifiedKey>]) -> Vec<HostRecord> {
         let keys = self.tlsa_hosts.iter().filter_map(|host| {
-            let key = loaded.iter().find(|key| is_valid_for(key, host.as_str())).or(loaded.first())?;
+            let key = presented_for(loaded, Some(host.as_str()))?;
             let value = tlsa_of_key(key.cert.first()?)?;
             Some(HostRecord { name: format!("_25._tcp.{host}"), kind: "TLSA", value, note: TLSA_NOTE })
         });

@@ -88,6 +88,11 @@ pub fn is_valid_for(key: &CertifiedKey, name: &str) -> bool {
     ParsedCertificate::try_from(leaf).is_ok_and(|leaf| verify_server_name(&leaf, &name).is_ok())
 }
 
+/// Returns the certificate that the server presents for a host name: the first valid one, or else the default.
+pub fn presented_for<'k>(keys: &'k [Arc<CertifiedKey>], name: Option<&str>) -> Option<&'k Arc<CertifiedKey>> {
+    keys.iter().find(|key| name.is_some_and(|name| is_valid_for(key, name))).or_else(|| keys.first())
+}
+
 /// The certificates in use. The first one is the default.
 #[derive(Debug)]
 pub(super) struct CertificateResolver {
@@ -107,9 +112,6 @@ impl CertificateResolver {
 
 impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let name = hello.server_name();
-        let fits = |key: &&Arc<CertifiedKey>| name.is_some_and(|name| is_valid_for(key, name));
-        let keys = self.keys.load();
-        keys.iter().find(fits).or_else(|| keys.first()).cloned()
+        presented_for(&self.keys.load(), hello.server_name()).cloned()
     }
 }

@@ -28,7 +28,7 @@ mod verified_tls;
 
 pub use address_monitor::AddressMonitor;
 pub use certificate_sources::IssuedCertificates;
-pub use certificates::{CertificateFiles, TlsError, is_valid_for};
+pub use certificates::{CertificateFiles, TlsError, is_valid_for, presented_for};
 pub(crate) use connection::with_timeout;
 pub use connection::{Connection, NegotiatedTls, Stream};
 pub use connection_limits::{ConnectionLimits, ConnectionPermit};

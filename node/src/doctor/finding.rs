@@ -99,6 +99,11 @@ impl Finding {
         Self { id, ..self }
     }
 
+    /// Derives the id from an error without its digits: that about an expired certificate contains the current time.
+    pub(super) fn with_error(self, reason: &str) -> Self {
+        self.with_values([reason.replace(|one: char| one.is_ascii_digit(), "")])
+    }
+
     /// Returns whether the text has the form of an id.
     pub fn is_id(text: &str) -> bool {
         text.len() == ID_DIGITS && text.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))

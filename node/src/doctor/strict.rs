@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustls::sign::CertifiedKey;
 use sterna_gateway::dns::Resolver;
-use sterna_gateway::net::is_valid_for;
+use sterna_gateway::net::presented_for;
 use sterna_gateway::outbound::{StrictSender, TlsaComparison, compare_tlsa};
 
 use super::finding::{Finding, SERVER, State};
@@ -38,7 +38,7 @@ pub(super) async fn check_tlsa(
     host: &str,
     loaded: &[Arc<CertifiedKey>],
 ) -> Option<Finding> {
-    let key = loaded.iter().find(|key| is_valid_for(key, host)).or(loaded.first())?;
+    let key = presented_for(loaded, Some(host))?;
     let check = format!("TLSA of {host}");
     let TlsaComparison { published, is_match, proposed } =
         match compare_tlsa(resolver, (host, 25), &key.cert).await {

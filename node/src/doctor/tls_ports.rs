@@ -126,8 +126,6 @@ impl TlsClient {
             }
             (false, _) => (State::Problem, "check the firewall, and which program or proxy has this port"),
         };
-        // Errors about an expired certificate contain the current time.
-        let value = reason.replace(|one: char| one.is_ascii_digit(), "");
-        finding(state, format!("{reason}: {consequence}")).with_values([value]).with_cure(cure)
+        finding(state, format!("{reason}: {consequence}")).with_error(&reason).with_cure(cure)
     }
 }

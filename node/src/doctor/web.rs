@@ -103,9 +103,7 @@ impl WebClient<'_> {
             // Many routers do not let a machine reach its own public address.
             Err(_) => return finding(State::Unknown, "no answer to this machine".into()),
         };
-        // Errors about an expired certificate contain the current time.
-        let value = reason.replace(|one: char| one.is_ascii_digit(), "");
-        finding(State::Problem, format!("{reason}: {}", page.consequence)).with_values([value]).with_cure(
+        finding(State::Problem, format!("{reason}: {}", page.consequence)).with_error(&reason).with_cure(
             format!("check public.https and the firewall, and use a certificate that is valid for {host}"),
         )
     }

@@ -31,6 +31,11 @@ pub enum Condition {
 }
 
 impl StatusResponse {
+    /// Refuses a command for which the memory budget has no room.
+    pub fn short_of_memory() -> Self {
+        Self::no("UNAVAILABLE", "The server is short of memory; try again later")
+    }
+
     /// `OK`.
     pub fn ok(text: &'static str) -> Self {
         Self { kind: Condition::Ok, code: None, text: text.into() }

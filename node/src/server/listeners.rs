@@ -9,7 +9,6 @@ use anyhow::Context;
 use futures::future::BoxFuture;
 use sterna_gateway::backup::BackupMx;
 use sterna_gateway::checks::Judge;
-use sterna_gateway::deliver::Deliverer;
 use sterna_gateway::dns::{DnsConfig, Resolver};
 use sterna_gateway::filters::learning::Teacher;
 use sterna_gateway::filters::milter::Milters;
@@ -86,8 +85,7 @@ pub(super) fn bind(
     early: Option<OpenedEarly>,
 ) -> anyhow::Result<Vec<BoundListener>> {
     let mut ports = Ports { drain: runtime.drain.clone(), clients: Arc::clone(clients), bound: Vec::new() };
-    let deliverer = runtime.deliverer.clone();
-    let submission = bind_smtp(config, runtime, &deliverer, early.is_none(), &mut ports)?;
+    let submission = bind_smtp(config, runtime, early.is_none(), &mut ports)?;
     bind_pop3(config, runtime, &mut ports)?;
     let imap = bind_imap(config, runtime, &mut ports)?;
     bind_managesieve(config, runtime, &mut ports)?;
@@ -246,7 +244,6 @@ fn is_unsupported(error: &io::Error) -> bool {
 fn bind_smtp(
     config: &Config,
     runtime: &NodeContext,
-    deliverer: &Deliverer,
     has_mx: bool,
     ports: &mut Ports,
 ) -> anyhow::Result<Arc<Submission>> {
@@ -256,7 +253,7 @@ fn bind_smtp(
     let milters = Milters::new(&config.filters.milter);
     let inbound = Arc::new(Mx {
         recipients: recipients.clone(),
-        acceptor: deliverer.clone().into(),
+        acceptor: runtime.deliverer.clone().into(),
         judge: judge(config, stores.directory.clone())?,
         probing: runtime.probing.clone(),
         observer: runtime.observer.clone(),
@@ -265,7 +262,7 @@ fn bind_smtp(
     let users = Arc::new(Submission {
         authenticator: runtime.authenticator.clone(),
         recipients,
-        acceptor: deliverer.clone().into(),
+        acceptor: runtime.deliverer.clone().into(),
         signers: Arc::new(dkim::SignerCache::default()),
         milters: if config.filters.outgoing { milters } else { Milters::default() },
         outgoing_filter: OutgoingFilter::new(&config.filters, &config.host_name()),

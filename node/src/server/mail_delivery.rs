@@ -1,6 +1,5 @@
 //! Creates what delivers mail: to local mailboxes, and from the queue to other servers.
 
-use sterna_gateway::deliver::Deliverer;
 use sterna_gateway::dns::Resolver;
 use sterna_gateway::mta_sts::StsPolicies;
 use sterna_gateway::outbound::{Outbound, trusting_tls};
@@ -18,9 +17,9 @@ use crate::list_pages;
 const HTTPS_PORT: u16 = 443;
 
 /// Creates what runs mail filter scripts, and sends messages of this server to its users.
-pub(super) fn mail_filter(config: &Config, runtime: &NodeContext, deliverer: &Deliverer) -> MailFilter {
+pub(super) fn mail_filter(config: &Config, runtime: &NodeContext) -> MailFilter {
     let Stores { directory, mail, .. } = runtime.stores.clone();
-    MailFilter::new(directory, mail, deliverer.clone(), config.host_name())
+    MailFilter::new(directory, mail, runtime.deliverer.clone(), config.host_name())
 }
 
 /// Creates the queue worker without starting it. Fails if the resolver or TLS cannot be set up.
@@ -45,7 +44,7 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
     let deliverer = runtime.deliverer.clone();
     let Stores { mail_db: database, bodies, queue, directory, .. } = runtime.stores.clone();
     let budget = runtime.budget.clone();
-    let filter = mail_filter(config, runtime, &deliverer);
+    let filter = mail_filter(config, runtime);
     let unsubscribe_url = list_pages::url(config);
     let parts = WorkerParts {
         database,

@@ -213,7 +213,7 @@ impl NodeStart<'_> {
                     .context("opening the holding store")?;
                 let drain = runtime.drain.clone();
                 runtime.drain.spawn(async move { queue_runs.run(drain).await });
-                let notices = mail_delivery::mail_filter(config, &runtime, &runtime.deliverer);
+                let notices = mail_delivery::mail_filter(config, &runtime);
                 mailbox_upkeep::spawn(runtime.stores.clone(), notices, &workers.tasks, workers.stop.clone());
                 if config.reports.send {
                     let (sender, drain) =

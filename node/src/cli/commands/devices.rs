@@ -2,6 +2,7 @@
 
 use sterna_storage::types::Address;
 
+use super::account::at_account;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::SessionsArgs;
@@ -25,7 +26,7 @@ const LOGIN_COLUMNS: &[Column] = &[
 impl ApiCommands {
     pub(super) async fn sessions(&self, arguments: SessionsArgs) -> anyhow::Result<()> {
         let SessionsArgs { address, end, end_all } = arguments;
-        let path = format!("/accounts/{}/sessions", percent_encode(address.to_string()));
+        let path = format!("{}/sessions", at_account(&address));
         if let Some(id) = end {
             let result = self.client.delete(&format!("{path}/{}", percent_encode(id))).await?;
             self.changed("The session has ended.", &result)
@@ -39,7 +40,7 @@ impl ApiCommands {
     }
 
     pub(super) async fn logins(&self, address: &Address) -> anyhow::Result<()> {
-        let path = format!("/accounts/{}/logins", percent_encode(address.to_string()));
+        let path = format!("{}/logins", at_account(address));
         Ok(self.output.table(&self.client.list_all(&path).await?, LOGIN_COLUMNS)?)
     }
 }

@@ -108,9 +108,7 @@ impl ApiCommands {
     async fn accepted_ids(&self) -> anyhow::Result<HashSet<String>> {
         let accepted = match self.client.list_all(ACCEPTED).await {
             // An earlier release lacks the route.
-            Err(error) if error.downcast_ref::<Refusal>().is_some_and(|one| one.kind == "not_found") => {
-                Vec::new()
-            }
+            Err(error) if Refusal::is(&error, "not_found") => Vec::new(),
             listed => listed?,
         };
         Ok(accepted.iter().filter_map(|one| one["id"].as_str()).map(str::to_owned).collect())

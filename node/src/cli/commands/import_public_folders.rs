@@ -10,7 +10,7 @@ use sterna_storage::mailstore::{MailboxName, Rights};
 use sterna_storage::types::{Address, DomainName};
 
 use super::account::at_account;
-use crate::cli::api_client::percent_encode;
+use super::domain::at_domain;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::failure::Refusal;
 use crate::cli::mail_import::mailbox_names;
@@ -79,7 +79,7 @@ impl ApiCommands {
     async fn addresses_in(&self, domains: &[DomainName]) -> anyhow::Result<BTreeSet<String>> {
         let mut addresses = BTreeSet::new();
         for domain in domains {
-            let path = format!("/domains/{}/accounts", percent_encode(domain.as_str()));
+            let path = format!("{}/accounts", at_domain(domain));
             let accounts = match self.client.list_all(&path).await {
                 Err(error) if Refusal::is(&error, "not_found") => continue,
                 accounts => accounts?,

@@ -8,6 +8,7 @@ use anyhow::{Context as _, anyhow};
 use hyper::Method;
 use sterna_gateway::sieve::Script;
 
+use super::account::at_account;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ScriptOwner, SieveCommand};
@@ -25,7 +26,7 @@ const COLUMNS: &[Column] = &[
 
 fn at_owner(owner: &ScriptOwner, rest: &str) -> String {
     match owner {
-        ScriptOwner::Account(address) => format!("/accounts/{}/{rest}", percent_encode(address.to_string())),
+        ScriptOwner::Account(address) => format!("{}/{rest}", at_account(address)),
         ScriptOwner::Domain(name) => format!("/domains/{name}/{rest}"),
     }
 }

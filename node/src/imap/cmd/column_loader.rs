@@ -13,7 +13,7 @@ use super::context::CommandContext;
 use super::message_loader::{LoadedMessage, LoadedSummary, MessageLoader, RequiredData, runs};
 use super::progress::Progress;
 use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
-use crate::imap::response::{CommandError, CommandResult, StatusResponse};
+use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
 /// A cached column is completed only for a command that needs at least this part of it: completing copies it.
@@ -193,12 +193,10 @@ impl Extension {
 
 /// Enlarges a reservation, or fails with the response for the client.
 pub(super) async fn grow(held: &mut Reservation, octets: usize) -> CommandResult<()> {
-    held.grow_to(octets, limits::IMAP_BUDGET_TIMEOUT).await.map_err(|_| {
-        CommandError::from(StatusResponse::no(
-            "UNAVAILABLE",
-            "The server is short of memory; try again later",
-        ))
-    })
+    Ok(held
+        .grow_to(octets, limits::IMAP_BUDGET_TIMEOUT)
+        .await
+        .map_err(|_| StatusResponse::short_of_memory())?)
 }
 
 /// Computes something for this many messages: for many on a thread of its own.

@@ -150,9 +150,10 @@ impl MessageLoader<'_> {
         let prefix = u64::from(record.local_header_octets);
         let octets = usize::try_from(reader.len() - prefix).unwrap_or(usize::MAX);
         let budget = &self.context.budget;
-        let mut held = budget.reserve(octets, limits::IMAP_BUDGET_TIMEOUT).await.map_err(|_| {
-            StatusResponse::no("UNAVAILABLE", "The server is short of memory; try again later")
-        })?;
+        let mut held = budget
+            .reserve(octets, limits::IMAP_BUDGET_TIMEOUT)
+            .await
+            .map_err(|_| StatusResponse::short_of_memory())?;
         let message = reader.read_all(prefix..reader.len()).await?;
         let summary = Summary::from_message(&message).encode_whole();
         drop(message);

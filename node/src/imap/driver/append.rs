@@ -182,7 +182,7 @@ impl ImapConnection {
                 let capacity = (message.capacity() * 2).max(limits::IMAP_APPEND_STEP_OCTETS).min(total);
                 if held.grow_to(capacity, limits::IMAP_BUDGET_TIMEOUT).await.is_err() {
                     self.discard((total - message.len()) as u64, deadline).await?;
-                    return Ok(Err(short_of_memory()));
+                    return Ok(Err(StatusResponse::short_of_memory()));
                 }
                 message.reserve_exact(capacity - message.len());
             }
@@ -209,17 +209,13 @@ impl ImapConnection {
         if missing > 0 {
             let octets = message.len() * 2 + missing;
             if held.grow_to(octets, limits::IMAP_BUDGET_TIMEOUT).await.is_err() {
-                return Ok(Err(short_of_memory()));
+                return Ok(Err(StatusResponse::short_of_memory()));
             }
             message = with_line_ends(&message, missing);
             held.shrink_to(message.len());
         }
         Ok(Ok((message.into(), held)))
     }
-}
-
-pub(super) fn short_of_memory() -> StatusResponse {
-    StatusResponse::no("UNAVAILABLE", "The server is short of memory; try again later")
 }
 
 /// Returns when a literal of this size must have arrived.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_gateway::net::Reservation;
 
-use super::append::{Next, short_of_memory};
+use super::append::Next;
 use super::connection::{CloseReason, ImapConnection};
 use crate::imap::cmd;
 use crate::imap::codec::append::{PartsEnd, next_parts};
@@ -106,7 +106,7 @@ impl ImapConnection {
 }
 
 async fn grow(held: &mut Reservation, octets: usize) -> Result<(), StatusResponse> {
-    held.grow_to(octets, limits::IMAP_BUDGET_TIMEOUT).await.map_err(|_| short_of_memory())
+    held.grow_to(octets, limits::IMAP_BUDGET_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())
 }
 
 fn too_big() -> StatusResponse {
