@@ -128,6 +128,8 @@ impl ColumnLoader<'_> {
         }
         let mut parsed = Vec::with_capacity(stored.len());
         for (message, record, summary) in &stored {
+            // Data already in memory is never waited for, so yield to the node's other sessions here.
+            tokio::task::consume_budget().await;
             parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
         }
         // Summaries of older releases lack the references: read them from the header.
@@ -136,7 +138,6 @@ impl ColumnLoader<'_> {
         let old = parsed.iter().filter(|(_, _, summary)| summary.as_ref().is_some_and(is_old));
         let mut readers = self.source.octets(old.map(|(message, ..)| *message), None);
         for (_, record, summary) in &parsed {
-            // Data already in memory is never waited for, so yield to the node's other sessions here.
             tokio::task::consume_budget().await;
             let (summary, mut from_header) = (summary.as_ref(), None);
             if let Some(summary) = summary.filter(|summary| is_old(summary))
