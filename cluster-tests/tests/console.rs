@@ -37,7 +37,7 @@ fn await_qr_codes(browser: &Browser, count: usize) {
     wait_for("QR codes", || (browser.run(script) == count).then_some(()));
 }
 
-/// On the page of bob, who has logged in by IMAP: sets up a phone, and ends sessions.
+/// Sets up a phone and ends sessions on bob's page, after a login by IMAP.
 fn check_devices(server: &TestServer, browser: &Browser) {
     await_qr_codes(browser, 1);
     let link = format!("https://{HOST_NAME}/email.mobileconfig?email=bob%40{DOMAIN}&signed=yes");

@@ -50,7 +50,7 @@ pub enum UpdateError {
     /// The name or value is not valid.
     #[error("invalid record: {0}")]
     Record(String),
-    /// Somebody else has changed the records since they were read.
+    /// The records have changed since they were read.
     #[error("the zone has changed since it was read, so that nothing was published: try again")]
     Outdated,
 }

@@ -123,7 +123,7 @@ impl<'a> ForeignHash<'a> {
             let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
             return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
         }
-        // Dovecot tells the encoding of MD5 by its length.
+        // Dovecot detects the encoding of MD5 from its length.
         let is_hex = matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5") && value.len() == 2 * MD5_OCTETS;
         let (scheme, encoding) =
             scheme.split_once('.').unwrap_or((scheme, if is_hex { "HEX" } else { "B64" }));

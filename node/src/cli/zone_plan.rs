@@ -69,7 +69,7 @@ fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
 fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
     match (kind, version(wanted).as_str()) {
         (RecordKind::Service, _) => host(wanted) == host(other),
-        // Any further term may allow a server of somebody else.
+        // Any further term may allow a third-party server.
         (RecordKind::Text, "v=spf1") => {
             other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
         }

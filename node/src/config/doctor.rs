@@ -14,7 +14,7 @@ pub struct DoctorSection {
     pub daily: bool,
     /// Hour of that run, in UTC.
     pub hour: u8,
-    /// A domain of somebody else, to the mail hosts of which a check connects.
+    /// An external domain. A check connects to its mail hosts.
     pub outbound_domain: Option<DomainName>,
     /// NTP server with which a check compares the clock.
     pub time_server: Option<SocketAddr>,

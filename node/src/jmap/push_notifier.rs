@@ -1,4 +1,4 @@
-//! Notifies the push subscriptions of one account. What each was last told is stored with it, so another node continues
+//! Notifies the push subscriptions of one account. The last states sent to each are stored with it, so another node continues
 //! where this one has stopped.
 
 use std::collections::HashMap;

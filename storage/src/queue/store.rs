@@ -35,7 +35,7 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            // Four intervals. With the one before the last heartbeat is seen, claims are free within 25 seconds.
+            // Expires at the fourth check after the last heartbeat was seen: at most 25 seconds after it was written.
             takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }

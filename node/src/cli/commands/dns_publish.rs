@@ -24,7 +24,7 @@ use crate::limits::TSIG_KEY_FILE_OCTETS;
 enum Action {
     Add,
     Delete,
-    /// A record of somebody else stays.
+    /// A record that Sterna did not write stays.
     Keep,
     /// A record that the domain needs is not published.
     Omit,

@@ -91,7 +91,7 @@ impl ApiCommands {
         let put = async |text: &str| {
             self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
         };
-        // The script is empty until it is active. So the next run can tell an interruption from a user who has turned it off.
+        // The script is empty until it is active. So the next run distinguishes an interrupted import from a deactivated script.
         let empty = with_checksum("");
         match stored.as_deref().filter(|stored| *stored != empty) {
             Some(stored) if stored == text => return Ok(None),

@@ -16,7 +16,7 @@ use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
-/// A cached column is completed only for a command that needs at least this part of it: completing copies it.
+/// A command extends a cached column only if it needs at least one in this many of its messages: extending copies it.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.
