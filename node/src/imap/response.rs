@@ -33,7 +33,7 @@ pub enum Condition {
 impl StatusResponse {
     /// Refuses a command for which the memory budget has no room.
     pub fn short_of_memory() -> Self {
-        Self::no("UNAVAILABLE", "The server is short of memory; try again later")
+        StatusResponse::no("UNAVAILABLE", "The server is short of memory; try again later")
     }
 
     /// `OK`.
