@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 
 use crate::support::mail;
 
@@ -116,6 +116,70 @@ fn domains_judge_one_message_differently() {
     assert!(shown.contains("\"folder\": \"Junk\"") && shown.contains("\"folder\": \"INBOX\""), "{shown}");
     let junk = message_in(&server, "Junk");
     assert!(junk.contains("X-Spam-Status: Yes, score=7.0 required=5.0"), "{junk}");
+}
+
+#[test]
+fn rules_of_domain_decide_in_order() {
+    let names = NameServer::start();
+    names.add_text("partner.test", "v=spf1 ip4:127.0.0.1 -all");
+    let server = server(&names, "");
+    let rules = ["refuse attachment .exe", "accept sender partner.test", "junk header X-Bulk"];
+    server.cli(&["domain", "set", DOMAIN, "--rule", rules[0], "--rule", rules[1], "--rule", rules[2]]);
+    // Other changes keep them.
+    server.cli(&["domain", "set", DOMAIN, "--junk-score", "6"]);
+    assert!(server.cli(&["domain", "show", DOMAIN]).stdout.contains(&rules.join(", ")));
+
+    let program = "Content-Type: application/octet-stream; name=bill.EXE\r\n";
+    let reply = send(&server, "partner.test", program);
+    assert!(reply.starts_with("550 5.7.1 Message refused by policy (attachment-rule-1)"), "{reply}");
+    assert!(send(&server, "partner.test", "X-Bulk: 1\r\n").starts_with("250"));
+    assert!(message_in(&server, "INBOX").contains("tests=sender-rule-2=0.0"));
+    // SPF does not confirm this client.
+    assert!(
+        send_from(Ipv4Addr::new(127, 0, 0, 9), &server, "partner.test", "X-Bulk: 1\r\n").starts_with("250")
+    );
+    assert!(message_in(&server, "Junk").contains("tests=header-rule-3=6.0"));
+    server.cli(&["domain", "set", DOMAIN, "--no-rules"]);
+    assert!(send(&server, "partner.test", program).starts_with("250"));
+}
+
+#[test]
+fn allow_list_and_rate_limit_are_reported() {
+    let (names, client) = (NameServer::start(), Ipv4Addr::new(127, 0, 0, 2));
+    names.add_text("bank.test", "v=spf1 -all");
+    names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
+    names.add_address("2.0.0.127.good.test", client);
+    // The second list lacks the test address.
+    let list = |zone| format!("[[policy.dnswl]]\nzone = \"{zone}\"\nlisted = [\"127.0.0.2\"]\nscore = 4\n");
+    let lists = list("good.test") + &list("gone.test");
+    let server = server(&names, &format!("[policy.messages_per_hour]\nclient = 2\n{lists}"));
+    assert!(send_from(client, &server, "bank.test", "").starts_with("250"));
+    let message = message_in(&server, "INBOX");
+    assert!(message.contains("dmarc-fail=5.0") && message.contains("dnswl-good.test=-4.0"), "{message}");
+
+    let mut wire = mail::greet_over(LineClient::connect_from(client, server.port(Service::Mx)));
+    // A new hour may begin meanwhile.
+    let refusal = (0..5).find_map(|_| {
+        wire.ask("MAIL FROM:<>", "250");
+        wire.send_line(&format!("RCPT TO:<{}>", address("ann")));
+        let reply = wire.line().expect("a reply");
+        if !reply.starts_with("250") {
+            return Some(reply);
+        }
+        wire.ask("DATA", "354");
+        wire.ask("Subject: x\r\n\r\nHello.\r\n.", "250");
+        None
+    });
+    let reason = "450 4.7.1 Rate limit of 2 messages an hour from this client";
+    assert!(refusal.as_ref().is_some_and(|reply| reply.starts_with(reason)), "{refusal:?}");
+    assert!(send(&server, "plain.test", "").starts_with("250"), "another client");
+    wait_for("the refusal in the trace", || {
+        server.cli(&["trace", "--recipient", &address("ann"), "--json"]).stdout.contains(reason).then_some(())
+    });
+    let (_, page) = server.get(Service::Monitoring, "/metrics").expect("the port is open");
+    for line in ["sterna_dns_lists_off 1\n", "sterna_rate_limit_refusals_total{limit=\"client\"} 1\n"] {
+        assert!(page.contains(line), "{page}");
+    }
 }
 
 #[test]

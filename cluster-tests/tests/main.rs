@@ -2,6 +2,7 @@
 
 mod acme;
 mod administration;
+mod app_passwords;
 mod attacks;
 mod bucket;
 mod certificates;
@@ -17,10 +18,12 @@ mod directory_state;
 pub(crate) mod disk;
 mod doctor;
 mod durability;
+mod forwarding;
 mod foundationdb;
 mod groups;
 mod identity_provider;
 mod idle_memory;
+mod imap;
 mod import;
 mod import_cycles;
 mod import_hmailserver;
@@ -54,5 +57,6 @@ mod search_index;
 mod sharing;
 mod smoke;
 mod source_rules;
+mod sql_login;
 pub(crate) mod support;
 mod two_regions;

@@ -163,6 +163,9 @@ fn both_regions_judge_spam_alike() {
         let settings = format!("{}[policy]\nunchecked_networks = []\n", usual.settings);
         Options { name_server: Some(names.address()), settings, ..usual }
     });
+    primary.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: urgent"]);
+    // Junk stays, although the account only forwards.
+    primary.cli(&["account", "set", &address("ann"), "--forward", "ann@far.test", "--no-copy"]);
     send_forged(&primary);
     send_forged(&backup);
     cut_off(&network, &backup);
@@ -177,6 +180,8 @@ fn both_regions_judge_spam_alike() {
         (verdicts.len() == 3).then_some(verdicts)
     });
     assert!(verdicts.iter().all(|verdict| *verdict == verdicts[0]), "{verdicts:?}");
+    // The domain's rule has added its score.
+    assert!(verdicts[0].contains("score=12.0"), "{verdicts:?}");
 }
 
 #[test]

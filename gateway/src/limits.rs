@@ -16,6 +16,11 @@ pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 /// A search for idle connections at a full port serves one new client for this many open connections.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
+/// Connections of an account at a listener that do not count for their source. Programs with push open one per folder, up
+/// to 50 on each device.
+pub const ACCOUNT_CONNECTIONS: usize = 100;
+/// Part of a source's connections that an account past that limit leaves to the other accounts there: a fifth.
+pub const SOURCE_RESERVE_SHARE: usize = 5;
 /// Maximum length of a PROXY header, in octets: addresses take 52 at most, and load balancers add some
 /// hundred.
 pub const PROXY_HEADER_OCTETS: usize = 4096;
@@ -92,7 +97,7 @@ pub const SASL_RESPONSE_OCTETS: usize = 8192;
 pub const PASSWORD_OCTETS: usize = 1024;
 /// Maximum login name length, in octets: the longest address.
 pub const LOGIN_OCTETS: usize = 320;
-/// Password checks that may wait for a thread; further ones fail with a temporary error. At about 20 ms per
+/// Password checks that may wait for a thread; beyond it, the last fails with a temporary error. At about 20 ms per
 /// check and core, the last one waits a few seconds.
 pub const PASSWORD_CHECKS_WAITING: usize = 256;
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
@@ -117,7 +122,19 @@ pub const LDAP_CONNECTIONS: usize = 32;
 /// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several servers may
 /// be asked.
 pub const LDAP_TIMEOUT: Duration = Duration::from_secs(8);
-/// Timeout for each request to an identity provider: its document and its keys.
+/// Hashes of one LDAP entry that are verified. Each takes a thread's time.
+pub const LDAP_HASHES: usize = 4;
+/// Connections of a node to an SQL database with password hashes. A query takes about a millisecond.
+pub const SQL_CONNECTIONS: usize = 8;
+/// Timeout for a query to one SQL server, with a new connection if needed; also for the wait for a free connection.
+pub const SQL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Concurrent requests of a node that ask an identity provider about a token.
+pub const INTROSPECTION_REQUESTS: usize = 32;
+/// How long its answer is used: a revoked token logs in for at most this time.
+pub const INTROSPECTION_CACHE_TTL: Duration = Duration::from_secs(60);
+/// Such answers that are cached; usual ones have less than a kilobyte.
+pub const INTROSPECTION_CACHE_ENTRIES: u64 = 10_000;
+/// Timeout for each request to an identity provider: its document, its keys, or a question about a token.
 pub const IDENTITY_PROVIDER_TIMEOUT: Duration = Duration::from_secs(8);
 /// Octets of a response of an identity provider. Usual ones have a few kilobytes.
 pub const IDENTITY_PROVIDER_OCTETS: usize = 256 * 1024;
@@ -148,6 +165,15 @@ pub const SOURCE_FAILURES: usize = 50;
 pub const LOGIN_LOCK: Duration = Duration::from_secs(15 * 60);
 /// How long a source counts as known after a successful login.
 pub const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// How long after its last unsuccessful login a source waits behind others for a password check. Longer than
+/// [`LOGIN_LOCK`], for attacks in which each source tries rarely.
+pub const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
+/// How long a node keeps 16 bits of a keyed hash of an account's last right password (`docs/decisions/0023`).
+pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// Accounts with such a hint, about 80 octets each; beyond it, the oldest is evicted.
+pub const PASSWORD_HINTS: usize = 200_000;
+/// Timeout for reading an account's stored logins while password checks wait. After it the source counts as new.
+pub const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Maximum (login, source) pairs with failures kept in memory; beyond it, the oldest is evicted. An attack
 /// with 500,000 different pairs per hour needs 125,000 entries, since each is kept for [`LOGIN_LOCK`].
 pub const FAILED_LOGINS_TRACKED: usize = 200_000;
@@ -266,6 +292,8 @@ pub const SPF_HOSTS: usize = 10;
 pub const SPF_VOID_LOOKUPS: usize = 2;
 /// How long a DNS block list is trusted, or switched off, before it is tested again.
 pub const BLOCKLIST_TEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// Interval at which lists that are switched off are checked for a due test.
+pub const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum length of a filter's reply, in octets: rspamd lists each of its rules that matches.
 pub const FILTER_REPLY_OCTETS: u64 = 1 << 20;
 /// Failures of a filter in a row after which mail no longer waits for it.
@@ -330,7 +358,7 @@ pub const OUTBOUND_WRITE_OCTETS: usize = 64 * 1024;
 /// How long an idle connection to another server is cached for the next message.
 pub const OUTBOUND_IDLE: Duration = Duration::from_secs(10);
 /// Maximum cached connections; about 40 KiB each with TLS.
-pub const OUTBOUND_IDLE_CONNECTIONS: usize = 100;
+pub const OUTBOUND_IDLE_CONNECTIONS: usize = 400;
 /// Messages per connection; some servers require a new one after a hundred. Afterwards the next message uses
 /// a new connection.
 pub const OUTBOUND_TRANSACTIONS: u32 = 100;
@@ -436,6 +464,10 @@ pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// Messages that it accepts on each connection before it gets one connection more.
 pub const PROVIDER_ACCEPTED: usize = 10;
+/// Deliveries of one sender that a node has in progress. Further ones are bulk mail, and wait for other mail.
+pub const BULK_SENDER_DELIVERIES: usize = 20;
+/// A message with more recipients is bulk mail.
+pub const BULK_RECIPIENTS: usize = 50;
 /// Assumed time between two deliveries to a destination before it is measured.
 pub const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum time between two deliveries to a destination that counts for the backoff of further ones.
@@ -531,6 +563,8 @@ pub const TRACE_REFUSALS_PER_MINUTE: u32 = 300;
 
 /// Domains with a verdict of their own for a message. For further ones the verdict of the message applies.
 pub const DOMAIN_VERDICTS: usize = 100;
+/// Addresses in From that are compared with the rules of a domain. Correct mail has one.
+pub const RULE_AUTHORS: usize = 100;
 
 /// Score from which mail is suspicious enough for greylisting, in tenths: an SPF failure, or two weaker signals.
 pub const GREYLIST_SCORE_TENTHS: u32 = 20;
@@ -543,12 +577,13 @@ pub const GREYLIST_PASSED: Duration = Duration::from_secs(35 * 24 * 60 * 60);
 /// Timeout for reading the greylist. After it the message is accepted.
 pub const GREYLIST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Clients for which unknown recipients are counted.
-pub const PROBING_SOURCES: u64 = 20_000;
+/// Clients, networks or senders that a node counts for one limit. Each takes about 300 octets; the least frequent ones
+/// are evicted.
+pub const COUNTED_KEYS: u64 = 20_000;
 /// Interval at which nodes share these counts.
-pub const PROBING_SHARE_INTERVAL: Duration = Duration::from_secs(5);
+pub const COUNTS_SHARE_INTERVAL: Duration = Duration::from_secs(5);
 /// Counts shared in one transaction.
-pub const PROBING_SHARED: usize = 1_000;
+pub const COUNTS_SHARED: usize = 1_000;
 
 /// Timeout for fetching an MTA-STS policy (RFC 8461 §3.3).
 pub const STS_FETCH_TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use metrics::{counter, describe_counter, describe_histogram, histogram};
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 
 use crate::checks::Action;
 use crate::deliver::envelope::DeliveryTarget;
@@ -17,6 +17,8 @@ const ACCEPTED: &str = "sterna_messages_accepted_total";
 const REFUSED: &str = "sterna_smtp_refusals_total";
 const DELIVERIES: &str = "sterna_deliveries_total";
 const VERDICTS: &str = "sterna_verdicts_total";
+const RATE_LIMITED: &str = "sterna_rate_limit_refusals_total";
+const DNS_LISTS_OFF: &str = "sterna_dns_lists_off";
 const DOCUMENTS: &str = "sterna_search_documents_total";
 const LOGINS: &str = "sterna_logins_total";
 const SENDING_LIMIT: &str = "sterna_sending_limit_refusals_total";
@@ -43,6 +45,18 @@ pub fn describe() {
     describe_counter!(REFUSED, "Negative replies to SMTP and LMTP clients, by class of reason");
     describe_counter!(DELIVERIES, "Results of delivery attempts, one for each recipient and attempt");
     describe_counter!(VERDICTS, "Messages from other servers that were judged, by action");
+    describe_counter!(
+        RATE_LIMITED,
+        "Recipients refused for now because another server has reached a rate limit"
+    );
+    for limit in ["client", "network", "sender", "sender_domain"] {
+        counter!(RATE_LIMITED, "limit" => limit).increment(0);
+    }
+    describe_gauge!(
+        DNS_LISTS_OFF,
+        "DNS block and allow lists that are switched off because their answers are wrong"
+    );
+    gauge!(DNS_LISTS_OFF).increment(0);
     describe_counter!(DOCUMENTS, "Attached documents whose text was read for the search index, by result");
     for result in ["read", "unreadable"] {
         counter!(DOCUMENTS, "result" => result).increment(0);
@@ -108,6 +122,16 @@ pub(crate) fn message_accepted(role: Role) {
 /// Counts a verdict.
 pub(crate) fn judged(action: Action) {
     counter!(VERDICTS, "action" => action.name()).increment(1);
+}
+
+/// Counts a recipient that is refused by `limit`, one of those in [`describe`].
+pub(crate) fn rate_limit_reached(limit: &'static str) {
+    counter!(RATE_LIMITED, "limit" => limit).increment(1);
+}
+
+/// Counts a DNS list that has just been switched on or off.
+pub(crate) fn dns_list_switched(is_on: bool) {
+    gauge!(DNS_LISTS_OFF).increment(if is_on { -1 } else { 1 });
 }
 
 /// Counts a reply if it is negative.

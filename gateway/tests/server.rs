@@ -14,6 +14,7 @@ use sterna_gateway::filters::FiltersConfig;
 use sterna_gateway::filters::milter::Milters;
 use sterna_gateway::inbound::mx::{self, Mx};
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
+use sterna_gateway::inbound::rate_limits::RateLimits;
 use sterna_gateway::inbound::recipients::RecipientResolver;
 use sterna_gateway::inbound::submission::{self, Submission};
 use sterna_gateway::login::sasl::Mechanisms;
@@ -121,6 +122,7 @@ impl TestServer {
             acceptor: deliverer.clone().into(),
             judge,
             probing,
+            rates: RateLimits::default(),
             observer: Observer::default(),
             milters: Milters::default(),
         });

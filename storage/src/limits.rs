@@ -289,6 +289,8 @@ pub const LIST_NAME_OCTETS: usize = 40;
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
 pub const SCRIPT_NAME_CHARACTERS: usize = 128;
+/// Most personal aliases that a domain can allow each account. One transaction reads all of an account.
+pub const PERSONAL_ALIASES: u32 = 200;
 /// Maximum domains that one account administers. An administrator of more can have the role for the server.
 pub const ROLE_DOMAINS: usize = 1000;
 /// Maximum app passwords of an account: more than anybody has devices.
@@ -316,6 +318,10 @@ pub const ACCOUNT_NAME_OCTETS: usize = 1000;
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
 pub const DKIM_KEYS: usize = 8;
+/// Maximum rules of a domain for incoming mail. With its DKIM keys they fit into [`DIRECTORY_RECORD_OCTETS`].
+pub const MAIL_RULES: usize = 100;
+/// Maximum length of such a rule, in octets.
+pub const MAIL_RULE_OCTETS: usize = 400;
 /// Maximum alias domains of a domain. They are all deleted with it in one transaction.
 pub const ALIAS_DOMAINS: usize = 1000;
 // Bodies.
@@ -342,6 +348,8 @@ pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
 pub const BODIES_BATCH: usize = 256;
+/// From this many bodies on, a read is a scan: bodies on the local disk are cached only when a scan reads them again.
+pub const BODIES_SCAN: usize = 32;
 /// Time after which packing and garbage collection commit what a transaction has changed so far, and read at a
 /// new version. On a node far from the voters, [`BODIES_BATCH`] reads take longer than [`TRANSACTION_LIFETIME`].
 pub const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });

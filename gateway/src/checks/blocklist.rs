@@ -1,17 +1,17 @@
-//! DNS block lists (RFC 5782). Only configured answers mean "listed": any other one is an error of the list,
+//! DNS block and allow lists (RFC 5782). Only configured answers mean "listed": any other one is an error of the list,
 //! such as "too many queries", and switches it off for a while.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
-use std::time::Instant;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
 use sterna_storage::types::DomainName;
+use tokio::time::{Instant, timeout_at};
 
 use crate::dns::Resolver;
-use crate::limits;
+use crate::{limits, metrics};
 
 /// Settings of a list.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -21,7 +21,7 @@ pub struct BlocklistConfig {
     pub zone: DomainName,
     /// Answers that mean "listed".
     pub listed: Vec<AddressRange>,
-    /// What a listing adds to the spam score.
+    /// What a listing adds to the spam score, or subtracts for an allow list.
     pub score: f32,
 }
 
@@ -64,7 +64,7 @@ impl<'de> Deserialize<'de> for AddressRange {
 pub struct Listing {
     /// The list's zone.
     pub zone: String,
-    /// What it adds to the spam score, in tenths.
+    /// Its score, in tenths.
     pub score_tenths: u32,
 }
 
@@ -105,10 +105,26 @@ impl Blocklists {
         Self(configs.iter().map(list).collect())
     }
 
-    /// Returns the lists that have this address.
-    pub(super) async fn listings(&self, resolver: &Resolver, client: IpAddr) -> Vec<Listing> {
-        let answers =
-            join_all(self.0.iter().map(async |list| list.lists(resolver, client).await.then_some(list)));
+    /// Tests the lists that are switched off and due. Mail does that too, but may not arrive for days.
+    pub(super) async fn test_switched_off(&self, resolver: &Resolver) {
+        for list in &self.0 {
+            let ListState { is_working, test_at } = *list.state.lock();
+            if !is_working && test_at <= Instant::now() {
+                list.test(resolver).await;
+            }
+        }
+    }
+
+    /// Returns the lists that have this address, and say so before the deadline.
+    pub(super) async fn listings_until(
+        &self,
+        resolver: &Resolver,
+        client: IpAddr,
+        deadline: Instant,
+    ) -> Vec<Listing> {
+        let answers = join_all(self.0.iter().map(async |list| {
+            timeout_at(deadline, list.lists(resolver, client)).await.unwrap_or(false).then_some(list)
+        }));
         let listing = |list: &Blocklist| Listing {
             zone: list.config.zone.as_str().to_owned(),
             score_tenths: (list.config.score * 10.0).clamp(0.0, 1_000.0) as u32,
@@ -144,6 +160,9 @@ impl Blocklist {
         let test_at = Instant::now() + limits::BLOCKLIST_TEST_INTERVAL;
         let before = std::mem::replace(&mut *self.state.lock(), ListState { is_working, test_at });
         let zone = self.config.zone.as_str();
+        if before.is_working != is_working {
+            metrics::dns_list_switched(is_working);
+        }
         match (before.is_working, is_working) {
             (true, false) => {
                 tracing::warn!(zone, reason, "block list is switched off: its answers are wrong")
@@ -222,13 +241,23 @@ mod tests {
         let zones = ["good.test", "busy.test", "expired.test", "worse.test", "absent.test"];
         let lists = Blocklists::new(&zones.map(config));
         let listings = async |client: &str| -> Vec<String> {
-            let found = lists.listings(&resolver, client.parse().expect("an address")).await;
+            let deadline = Instant::now() + limits::CHECKS_TIMEOUT;
+            let found = lists.listings_until(&resolver, client.parse().expect("an address"), deadline).await;
             found.into_iter().map(|listing| listing.zone).collect()
         };
         assert_eq!(listings("192.0.2.1").await, ["good.test"]);
         assert_eq!(listings("2001:db8::1").await, ["good.test"]);
         // Switched off by its answer before.
         assert!(listings("192.0.2.3").await.is_empty());
+        // Without any mail, it is tested again when that is due.
+        let busy = &lists.0[1].state;
+        for (test_at, is_working) in
+            [(Instant::now() + limits::BLOCKLIST_TEST_INTERVAL, false), (Instant::now(), true)]
+        {
+            busy.lock().test_at = test_at;
+            lists.test_switched_off(&resolver).await;
+            assert_eq!(busy.lock().is_working, is_working);
+        }
         assert!("127.0.0.9-127.0.0.2".parse::<AddressRange>().is_err());
     }
 }

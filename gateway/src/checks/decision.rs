@@ -2,16 +2,19 @@
 
 use std::cmp::Reverse;
 
+use sterna_storage::directory::RuleAction;
+
 use super::dmarc::{DmarcResult, Policy};
 use super::domain_names::is_same_or_below;
-use super::facts::{Facts, ReverseName};
-use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig};
+use super::facts::{Addressees, Facts, ReverseName};
+use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig, UnforwardedAction};
+use super::rules::MatchedRule;
 use super::signatures::{ArcResult, SignatureResult};
 use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
 use crate::filters::{Scan, ScanResult};
 
-/// A fact that speaks against a message.
+/// A fact that speaks against a message, or for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
     /// Its code (docs/spam-filtering.md).
@@ -35,6 +38,10 @@ pub enum Subject {
     Client,
     /// The content.
     Content,
+    /// An allow list has the client. The weight is subtracted.
+    AllowList,
+    /// A rule of the domain.
+    Rule,
 }
 
 /// A verdict with all signals that led to it.
@@ -48,8 +55,46 @@ pub struct Judgement {
     pub junk_score_tenths: u32,
 }
 
-/// Decides on a message.
-pub fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
+/// Decides on a message. `rule` is the first of the domain's rules that it matches.
+pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<MatchedRule>) -> Judgement {
+    let mut judgement = decide(facts, policy);
+    if let Some(rule) = rule {
+        apply_rule(&mut judgement, rule, facts);
+    }
+    let is_refused = facts.addressees == Addressees::WithoutMailbox
+        && policy.junk_without_mailbox == UnforwardedAction::Refuse;
+    if is_refused && judgement.verdict.action == Action::Junk {
+        judgement.verdict.action = Action::Refuse;
+    }
+    judgement
+}
+
+/// Lets a rule decide. It never lets malware pass, or mail that a filter must see again.
+fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
+    let Judgement { verdict, signals, junk_score_tenths } = judgement;
+    let is_deferred = facts.scans.iter().any(|scan| defers(&scan.result));
+    let (action, score_tenths) = match rule.action {
+        RuleAction::Accept if verdict.virus_scan == VirusScan::Infected => return,
+        RuleAction::Accept if is_deferred => {
+            verdict.action = Action::Defer;
+            return;
+        }
+        RuleAction::Accept => {
+            signals.retain(|signal| signal.score_tenths == 0);
+            verdict.score_tenths = 0;
+            (Action::Accept, 0)
+        }
+        RuleAction::Refuse if facts.addressees != Addressees::Roles => (Action::Refuse, *junk_score_tenths),
+        _ if matches!(verdict.action, Action::Refuse | Action::Defer) => return,
+        RuleAction::Junk | RuleAction::Refuse => (Action::Junk, *junk_score_tenths),
+    };
+    (verdict.action, verdict.reason) = (action, rule.code.clone());
+    verdict.score_tenths += score_tenths;
+    signals.insert(0, Signal { code: rule.code, score_tenths, subject: Subject::Rule });
+}
+
+/// Decides by the score and the settings.
+fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut signals = Vec::new();
     // Whether the sender is genuine or a trusted server says so, the rest about the sender does not matter.
     if !facts.dmarc.is_aligned && !has_trusted_seal(facts, policy) {
@@ -58,7 +103,12 @@ pub fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     signals.extend(client_signals(facts, policy));
     signals.extend(facts.scans.iter().filter_map(|scan| content_signal(scan, policy)));
     signals.sort_by_key(|signal| Reverse(signal.score_tenths));
-    let score_tenths = signals.iter().map(|signal| signal.score_tenths).sum();
+    let mut score_tenths: u32 = signals.iter().map(|signal| signal.score_tenths).sum();
+    for list in facts.allowances.iter().filter(|_| virus_scan(facts) != VirusScan::Infected) {
+        score_tenths = score_tenths.saturating_sub(list.score_tenths);
+        let (code, score_tenths) = (format!("dnswl-{}", list.zone), list.score_tenths);
+        signals.push(Signal { code, score_tenths, subject: Subject::AllowList });
+    }
     let (action, reason) = action(&signals, score_tenths, facts, policy);
     let verdict = Verdict {
         action,
@@ -81,19 +131,22 @@ fn action<'a>(
     if policy.malware == MalwareAction::Refuse && virus_scan(facts) == VirusScan::Infected {
         return (Action::Refuse, find(&|signal| signal.code == "malware"));
     }
-    if policy.listed_clients == ListedAction::Refuse && !facts.listings.is_empty() {
+    let allowance = find(&|signal| signal.subject == Subject::AllowList);
+    if policy.listed_clients == ListedAction::Refuse && !facts.listings.is_empty() && allowance.is_none() {
         return (Action::Refuse, find(&|signal| signal.code.starts_with("dnsbl-")));
     }
     let refusable = find(&|signal| signal.subject == Subject::Sender { is_refusable: true });
     let second = find(&|signal| signal.score_tenths > 0 && !matches!(signal.subject, Subject::Sender { .. }));
-    if refusable.is_some() && second.is_some() {
+    if refusable.is_some() && second.is_some() && allowance.is_none() {
         return (Action::Refuse, refusable);
     }
     if let Some(scan) = facts.scans.iter().find(|scan| defers(&scan.result)) {
         return (Action::Defer, find(&|signal| signal.code.starts_with(scan.filter)));
     }
-    let is_junk = score_tenths >= policy.junk_score_tenths();
-    (if is_junk { Action::Junk } else { Action::Accept }, signals.first())
+    match score_tenths >= policy.junk_score_tenths() {
+        true => (Action::Junk, signals.first()),
+        false => (Action::Accept, allowance.or(signals.first())),
+    }
 }
 
 /// Returns whether a filter asks to send the message again later.
@@ -112,7 +165,7 @@ fn virus_scan(facts: &Facts) -> VirusScan {
 }
 
 /// Returns whether SPF or DMARC confirms the envelope sender.
-fn is_sender_confirmed(facts: &Facts) -> bool {
+pub(super) fn is_sender_confirmed(facts: &Facts) -> bool {
     let is_author = facts.dmarc.is_aligned && facts.spf.domain == facts.dmarc.domain;
     !facts.spf.is_helo && (facts.spf.result == SpfResult::Pass || is_author)
 }
@@ -223,6 +276,8 @@ mod tests {
             spf: SpfFact { result: SpfResult::None, domain: "far.example".into(), is_helo: false },
             dkim: Vec::new(),
             listings: Vec::new(),
+            allowances: Vec::new(),
+            addressees: Addressees::Other,
             scans: Vec::new(),
             arc: ArcChain::default(),
             dmarc: DmarcOutcome { domain: "far.example".into(), ..DmarcOutcome::default() },
@@ -496,6 +551,66 @@ mod tests {
             let verdict = decide(&facts, policy).verdict;
             let found = (verdict.action, verdict.reason.as_str(), verdict.virus_scan);
             assert_eq!(found, (action, reason, virus_scan), "{:?}", facts.scans);
+        }
+    }
+
+    #[test]
+    fn allow_lists_lower_score_and_prevent_refusal() {
+        let policy = PolicyConfig {
+            dmarc_fail: FailureAction::Refuse,
+            listed_clients: ListedAction::Refuse,
+            malware: MalwareAction::Junk,
+            ..PolicyConfig::default()
+        };
+        let list = |zone: &str, score_tenths| vec![Listing { zone: zone.into(), score_tenths }];
+        let allowed = |tenths| Facts { allowances: list("good.example", tenths), ..plain() };
+        let forged = |tenths| Facts {
+            dmarc: dmarc(DmarcResult::Fail, Policy::Reject),
+            reverse_name: ReverseName::Missing,
+            ..allowed(tenths)
+        };
+        let infected = vec![Scan { filter: "clamd", result: ScanResult::Infected("Eicar".into()) }];
+        for (facts, expected) in [
+            (allowed(30), (Action::Accept, "dnswl-good.example", 0)),
+            (forged(30), (Action::Accept, "dnswl-good.example", 30)),
+            (forged(10), (Action::Junk, "dmarc-fail", 50)),
+            (
+                Facts { listings: list("bad.example", 40), ..allowed(10) },
+                (Action::Accept, "dnswl-good.example", 30),
+            ),
+            (Facts { scans: infected, ..allowed(1_000) }, (Action::Junk, "malware", 100)),
+        ] {
+            let verdict = decide(&facts, &policy).verdict;
+            assert_eq!((verdict.action, verdict.reason.as_str(), verdict.score_tenths), expected);
+        }
+    }
+
+    #[test]
+    fn rules_decide_unless_scanner_objects() {
+        use RuleAction::{Accept, Junk, Refuse};
+        let policy =
+            PolicyConfig { junk_without_mailbox: UnforwardedAction::Refuse, ..PolicyConfig::default() };
+        let scanned = |filter, result| Facts { scans: vec![Scan { filter, result }], ..plain() };
+        let infected = || scanned("clamd", ScanResult::Infected("Eicar".into()));
+        let unscanned = || scanned("clamd", ScanResult::NotScanned { reason: "unavailable", defers: true });
+        let to = |addressees| Facts { addressees, ..plain() };
+        for (facts, rule, action, reason) in [
+            (plain(), Junk, Action::Junk, "rule"),
+            (plain(), Refuse, Action::Refuse, "rule"),
+            (scanned("rspamd", ScanResult::Spam), Accept, Action::Accept, "rule"),
+            (infected(), Accept, Action::Refuse, "malware"),
+            (infected(), Junk, Action::Refuse, "malware"),
+            (unscanned(), Accept, Action::Defer, "clamd-not-scanned"),
+            (unscanned(), Junk, Action::Defer, "clamd-not-scanned"),
+            (unscanned(), Refuse, Action::Refuse, "rule"),
+            (to(Addressees::Roles), Refuse, Action::Junk, "rule"),
+            (to(Addressees::WithoutMailbox), Junk, Action::Refuse, "rule"),
+            (to(Addressees::WithoutMailbox), Accept, Action::Accept, "rule"),
+        ] {
+            let matched = MatchedRule { action: rule, code: "rule".into() };
+            let verdict = decide_with_rule(&facts, &policy, Some(matched)).verdict;
+            assert_eq!((verdict.action, verdict.reason.as_str()), (action, reason), "{rule:?} {facts:?}");
+            assert!(action != Action::Accept || verdict.score_tenths == 0);
         }
     }
 

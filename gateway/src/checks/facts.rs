@@ -21,6 +21,8 @@ pub struct Facts {
     pub dkim: Vec<DkimSignature>,
     /// DNS block lists that have the client's address.
     pub listings: Vec<Listing>,
+    /// DNS allow lists that have it.
+    pub allowances: Vec<Listing>,
     /// Results of the filters.
     pub scans: Vec<Scan>,
     /// The ARC chain.
@@ -31,6 +33,19 @@ pub struct Facts {
     pub author_domains: usize,
     /// Whether the domain in From is one of this system, and has records that could confirm its mail.
     pub is_own_domain: bool,
+    /// What its recipients are.
+    pub addressees: Addressees,
+}
+
+/// What the recipients of a message have in common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Addressees {
+    /// All are `postmaster` or `abuse`, which must stay reachable (RFC 5321 §4.5.1).
+    Roles,
+    /// All only forward to other systems, and none is such an address.
+    WithoutMailbox,
+    /// Neither.
+    Other,
 }
 
 /// Result of SPF, with the domain that was asked.

@@ -2,6 +2,7 @@
 
 use sterna_storage::types::{DomainName, Timestamp};
 
+use super::rules::{RuleView, Senders};
 use super::{dmarc, gather, header_fields, signatures, spf};
 use crate::limits;
 use crate::message::header;
@@ -15,6 +16,8 @@ pub fn assert_sound(message: &[u8]) {
         spf::parse_any(field.value);
         dmarc::parse_any(field.value);
     }
+    let rules = ["junk sender a.test", "junk header Subject: grün", "junk attachment .exe video/*"];
+    RuleView::new(message, &Senders::default()).first_match(&rules.map(|rule| rule.parse().expect("a rule")));
     let names: [DomainName; 1] = ["mx.test".parse().expect("a name")];
     let mut cleaned = message.to_vec();
     header_fields::remove_forged(&mut cleaned, &names);

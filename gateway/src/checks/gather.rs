@@ -11,7 +11,7 @@ use tracing::Instrument;
 
 use super::blocklist::Blocklists;
 use super::dmarc::{self, DmarcOutcome, DmarcResult, Identifier};
-use super::facts::{Facts, ReverseName, SpfFact};
+use super::facts::{Addressees, Facts, ReverseName, SpfFact};
 use super::signatures::{self, DkimSignature, SignatureResult};
 use super::spf::{self, SpfRequest, SpfResult};
 use crate::dns::Resolver;
@@ -35,6 +35,8 @@ pub struct Arrival<'a> {
     pub recipients: &'a [SmtpAddress],
     /// Their local domains, each once.
     pub domains: &'a [DomainId],
+    /// What they are.
+    pub addressees: Addressees,
     /// This server's Received field.
     pub received_field: &'a str,
     /// The message.
@@ -60,6 +62,7 @@ pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
 pub(super) struct Sources {
     pub(super) resolver: Resolver,
     pub(super) blocklists: Blocklists,
+    pub(super) allow_lists: Blocklists,
     pub(super) filters: Filters,
 }
 
@@ -71,13 +74,14 @@ pub(super) async fn gather(
     is_own_domain: bool,
 ) -> Facts {
     let deadline = Instant::now() + limits::CHECKS_TIMEOUT;
-    let Sources { resolver, blocklists, filters } = sources;
+    let Sources { resolver, blocklists, allow_lists, filters } = sources;
     let Arrival { client, message, received, .. } = arrival;
-    let (scans, reverse_name, listings, spf, dkim, arc) = tokio::join!(
+    let (scans, reverse_name, listings, allowances, spf, dkim, arc) = tokio::join!(
         // Each filter has a timeout of its own.
         filters.scan(scan_request(arrival)),
         timeout_at(deadline, reverse_name(resolver, client)).instrument(span("check", "reverse name")),
-        timeout_at(deadline, blocklists.listings(resolver, client)).instrument(span("check", "blocklists")),
+        blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
+        allow_lists.listings_until(resolver, client, deadline).instrument(span("check", "allow lists")),
         spf(resolver, arrival, deadline).instrument(span("check", "spf")),
         signatures::verify_dkim(resolver, message, received, deadline).instrument(span("check", "dkim")),
         signatures::verify_arc(resolver, message, received, deadline).instrument(span("check", "arc")),
@@ -105,11 +109,13 @@ pub(super) async fn gather(
         spf,
         dkim,
         scans,
-        listings: listings.unwrap_or_default(),
+        listings,
+        allowances,
         arc,
         dmarc,
         author_domains: authors.len(),
         is_own_domain,
+        addressees: arrival.addressees,
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use sterna_storage::types::DomainName;
 
-use super::decision::Judgement;
+use super::decision::{Judgement, Subject};
 use super::dmarc::DmarcResult;
 use super::facts::{Facts, ReverseName};
 use super::signatures::ArcResult;
@@ -69,7 +69,10 @@ pub(super) fn spam_status(judgement: &Judgement) -> String {
     let signals: Vec<String> = judgement
         .signals
         .iter()
-        .map(|signal| format!("{}={}", signal.code, tenths(signal.score_tenths)))
+        .map(|signal| {
+            let sign = if signal.subject == Subject::AllowList { "-" } else { "" };
+            format!("{}={sign}{}", signal.code, tenths(signal.score_tenths))
+        })
         .collect();
     let signals = if signals.is_empty() { "none".to_owned() } else { signals.join(",\r\n\t") };
     format!("X-Spam-Status: {is_junk}, score={score} required={required}\r\n\ttests={signals}\r\n")

@@ -3,12 +3,14 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use sterna_storage::directory::Directory;
+use sterna_storage::directory::{Directory, Domain};
 use sterna_storage::kv::Database;
 use sterna_storage::types::{DomainId, DomainName};
 
 use super::blocklist::Blocklists;
-use super::decision::{Judgement, decide, fails_dmarc_elsewhere, is_author_confirmed};
+use super::decision::{
+    Judgement, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed, is_sender_confirmed,
+};
 use super::domain_verdicts::combine;
 use super::facts::{Facts, ReverseName};
 use super::gather::{Arrival, Sources, author_domains, gather};
@@ -16,11 +18,14 @@ use super::greylist;
 use super::header_fields;
 use super::observation::{Observation, observe};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
+use super::rules::{MatchedRule, RuleView, Senders};
 use super::verdict::{Action, DomainVerdict, Verdict, VirusScan};
 use crate::dns::Resolver;
 use crate::filters::{Filters, FiltersConfig};
 use crate::limits;
-use crate::smtp::codec::ReversePath;
+use crate::message::offload;
+use crate::net::Drain;
+use crate::smtp::codec::{ReversePath, SmtpAddress};
 
 /// Judges mail from other servers.
 #[derive(Clone)]
@@ -52,6 +57,12 @@ pub struct Judged {
 }
 
 impl Judged {
+    /// Returns whether the message is junk for recipients in this domain.
+    pub fn is_junk(&self, domain: DomainId) -> bool {
+        let own = self.domain_verdicts.iter().find(|one| one.domain == domain);
+        own.map_or(&self.verdict, |own| &own.verdict).action == Action::Junk
+    }
+
     /// Returns the result for a message that a milter has put into quarantine: all recipients get it as junk.
     pub fn quarantined(judged: Option<Self>) -> Self {
         let verdict = Verdict {
@@ -90,8 +101,24 @@ impl Judge {
         filters: &FiltersConfig,
         names: Vec<DomainName>,
     ) -> Self {
-        let (blocklists, filters) = (Blocklists::new(&policy.dnsbl), Filters::new(filters));
-        Self { sources: Arc::new(Sources { resolver, blocklists, filters }), directory, policy, names }
+        let (blocklists, allow_lists) = (Blocklists::new(&policy.dnsbl), Blocklists::new(&policy.dnswl));
+        let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters: Filters::new(filters) });
+        Self { sources, directory, policy, names }
+    }
+
+    /// Tests the DNS lists that are switched off, until shutdown starts.
+    pub async fn watch_lists(self, drain: Drain) {
+        let Sources { resolver, blocklists, allow_lists, .. } = &*self.sources;
+        let watch = async {
+            loop {
+                tokio::time::sleep(limits::BLOCKLIST_WATCH_INTERVAL).await;
+                tokio::join!(blocklists.test_switched_off(resolver), allow_lists.test_switched_off(resolver));
+            }
+        };
+        tokio::select! {
+            () = drain.started() => {}
+            () = watch => {}
+        }
     }
 
     /// Returns whether mail from this client is judged.
@@ -125,7 +152,7 @@ impl Judge {
             is_own_domain |= matches!(self.directory.domain(author).await, Ok(Some(_)));
         }
         let facts = gather(&self.sources, arrival, &authors, is_own_domain).await;
-        let (judgement, domain_verdicts) = self.decide_for(&facts, arrival.domains).await;
+        let (judgement, domain_verdicts) = self.decide_for(&facts, arrival).await;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),
             &facts,
@@ -150,22 +177,47 @@ impl Judge {
         }
     }
 
-    /// Decides by the policy of each domain.
-    async fn decide_for(&self, facts: &Facts, domains: &[DomainId]) -> (Judgement, Vec<DomainVerdict>) {
-        let mut judged = Vec::new();
-        for id in domains {
-            let policy = match self.directory.domain_by_id(*id).await {
-                Ok(Some(domain)) => domain.policy,
-                // The server's settings hold while the directory does not answer.
-                Ok(None) | Err(_) => DomainPolicy::default(),
-            };
-            judged.push((*id, decide(facts, &self.policy.of_domain(&policy))));
+    /// Decides by the policy and the rules of each domain.
+    async fn decide_for(&self, facts: &Facts, arrival: Arrival<'_>) -> (Judgement, Vec<DomainVerdict>) {
+        let mut domains = Vec::with_capacity(arrival.domains.len());
+        for id in arrival.domains {
+            // The server's settings hold while the directory does not answer.
+            domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
         }
-        combine(judged).unwrap_or_else(|| (decide(facts, &self.policy), Vec::new()))
+        let mut rules = matched_rules(&domains, facts, arrival).await.into_iter();
+        let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
+            let policy = domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy);
+            (*id, decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten()))
+        };
+        let judged = arrival.domains.iter().zip(&domains).map(decide).collect();
+        combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
     }
 
     /// Removes header fields that claim to be results of this server.
     pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
         header_fields::remove_forged(message, &self.names);
     }
+}
+
+/// Returns the first rule of each domain that the message matches; nothing if no domain has rules.
+async fn matched_rules(
+    domains: &[Option<Arc<Domain>>],
+    facts: &Facts,
+    arrival: Arrival<'_>,
+) -> Vec<Option<MatchedRule>> {
+    if domains.iter().flatten().all(|domain| domain.rules.is_empty()) {
+        return Vec::new();
+    }
+    let is_author_aligned = facts.dmarc.is_aligned && facts.author_domains == 1;
+    let senders = Senders {
+        envelope: arrival.sender.as_ref().and_then(SmtpAddress::address),
+        is_envelope_confirmed: is_sender_confirmed(facts),
+        confirmed_author_domain: is_author_aligned.then(|| facts.dmarc.domain.clone()),
+    };
+    let domains = domains.to_vec();
+    let matched = offload::run(arrival.message.clone(), move |message| {
+        let view = RuleView::new(message, &senders);
+        domains.iter().map(|domain| view.first_match(&domain.as_ref()?.rules)).collect()
+    });
+    matched.await.unwrap_or_default()
 }

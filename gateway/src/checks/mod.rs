@@ -1,6 +1,6 @@
 //! Judges mail from other servers: facts are gathered in parallel, then a pure function decides.
 //!
-//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`decision`], [`verdict`]; [`spf`],
+//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (of a domain), [`decision`], [`verdict`]; [`spf`],
 //! [`signatures`] (DKIM, ARC) and [`dmarc`] are the checks.
 
 pub mod blocklist;
@@ -17,6 +17,7 @@ mod header_fields;
 pub mod judge;
 pub mod observation;
 pub mod policy;
+pub mod rules;
 pub mod signatures;
 pub mod spf;
 mod tag_list;

@@ -119,6 +119,8 @@ mod tests {
                 signature(SignatureResult::Fail("changed"), "far.example"),
             ],
             listings: Vec::new(),
+            allowances: Vec::new(),
+            addressees: crate::checks::facts::Addressees::Other,
             scans: Vec::new(),
             arc: ArcChain::default(),
             dmarc: DmarcOutcome {

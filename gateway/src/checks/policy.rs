@@ -33,6 +33,36 @@ pub struct PolicyConfig {
     pub unknown_recipients: u32,
     /// DNS block lists.
     pub dnsbl: Vec<BlocklistConfig>,
+    /// DNS allow lists. Their scores are subtracted.
+    pub dnswl: Vec<BlocklistConfig>,
+    /// For junk to addresses that only forward to other systems.
+    pub junk_without_mailbox: UnforwardedAction,
+    /// Rate limits.
+    pub messages_per_hour: MessagesPerHour,
+}
+
+/// Messages that other servers may send within an hour; 0 means no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MessagesPerHour {
+    /// From one IPv4 address or IPv6 /64.
+    pub client: u32,
+    /// From one IPv4 /24 or IPv6 /48.
+    pub network: u32,
+    /// From one envelope sender.
+    pub sender: u32,
+    /// From the envelope senders of one domain.
+    pub sender_domain: u32,
+}
+
+/// What happens to junk that is not forwarded, and that no mailbox takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum UnforwardedAction {
+    /// It is put on hold in the queue.
+    Hold,
+    /// It is refused, unless another of its recipients has a mailbox.
+    Refuse,
 }
 
 /// Which mail is greylisted.
@@ -70,6 +100,9 @@ impl Default for PolicyConfig {
             greylisting: Greylisting::Off,
             unknown_recipients: 100,
             dnsbl: Vec::new(),
+            dnswl: Vec::new(),
+            junk_without_mailbox: UnforwardedAction::Hold,
+            messages_per_hour: MessagesPerHour::default(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use sterna_storage::directory::{Account, AddressGroup};
+use sterna_storage::directory::{Account, AddressGroup, ExternalForwards};
 use sterna_storage::types::{Address, DomainId, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
@@ -25,6 +25,8 @@ pub struct ResolvedRecipient {
     pub remote_addresses: Vec<SmtpAddress>,
     /// Groups among `remote_addresses`. The queue sends the message to their members.
     pub groups: Vec<Arc<AddressGroup>>,
+    /// Forwards to other systems among `remote_addresses`.
+    pub external: ExternalForwards,
 }
 
 impl ResolvedRecipient {
@@ -37,12 +39,19 @@ impl ResolvedRecipient {
             notify: None,
             accounts: Vec::new(),
             groups: Vec::new(),
+            external: ExternalForwards::default(),
         }
     }
 
     /// Returns whether the address sends mail on, to other systems or the members of a group.
     pub fn is_forwarded(&self) -> bool {
         !self.groups.is_empty() || self.remote_addresses.iter().any(|address| *address != self.address)
+    }
+
+    /// Returns whether the address only forwards to other systems, and no account is on the way.
+    pub fn has_no_mailbox(&self) -> bool {
+        let ExternalForwards { addresses, accounts } = &self.external;
+        self.accounts.is_empty() && accounts.is_empty() && addresses.len() == self.remote_addresses.len()
     }
 
     /// Returns the length of the addresses and ORCPT values that it adds to a queue entry, in octets.
@@ -56,7 +65,15 @@ impl ResolvedRecipient {
     /// Creates it for an address that the directory resolved.
     pub fn local(address: SmtpAddress, accounts: Vec<Arc<Account>>, forwards: &[Address]) -> Self {
         let remote_addresses = forwards.iter().map(SmtpAddress::from).collect();
-        Self { address, original: None, notify: None, accounts, remote_addresses, groups: Vec::new() }
+        Self {
+            address,
+            original: None,
+            notify: None,
+            accounts,
+            remote_addresses,
+            groups: Vec::new(),
+            external: ExternalForwards::default(),
+        }
     }
 }
 

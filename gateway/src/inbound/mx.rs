@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use sterna_storage::directory::is_role;
 use sterna_storage::types::{DomainId, QueueId};
 
 use super::acceptor::Acceptor;
@@ -11,9 +12,11 @@ use super::group_rules::{self, Submitted};
 use super::message_trace::{self, MessageTrace, Refusal};
 use super::milter_changes::Passage;
 use super::probing_limit::ProbingLimit;
+use super::rate_limits::{RateLimits, Source};
 use super::receive::{PendingMessage, queued_reply};
 use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver};
 use super::report_address;
+use crate::checks::facts::Addressees;
 use crate::checks::{Action, Arrival, Judge, Judged, Observation};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::list_bounces;
@@ -45,6 +48,8 @@ pub struct Mx {
     pub judge: Judge,
     /// Counts the unknown recipients of each client.
     pub probing: ProbingLimit,
+    /// Counts the messages of clients and senders.
+    pub rates: RateLimits,
     /// Counts messages for DMARC reports.
     pub observer: Observer,
     /// See the messages that arrive at port 25.
@@ -95,6 +100,12 @@ impl Policy for MxPolicy {
         transaction: &Transaction<Admission>,
         candidate: &RcptCommand,
     ) -> Result<Admission, Reply> {
+        if let Some(source) = self.limited_source(peer, transaction) {
+            self.mx
+                .rates
+                .check(source)
+                .inspect_err(|refusal| self.refuse_recipient(peer, transaction, &candidate.path, refusal))?;
+        }
         let admission = self.admit(peer, transaction, candidate).await?;
         let checked = self.milters.recipient(&candidate.path).await;
         checked.inspect_err(|refusal| {
@@ -124,6 +135,12 @@ impl Policy for MxPolicy {
             traced.note_discarded();
         }
         let verdict = intake.judged.as_ref().map(|judged| judged.verdict.clone());
+        // A deferred message counts when it is sent again.
+        if let Some(source) = self.limited_source(peer, &intake.incoming.transaction)
+            && !passed.as_ref().is_err_and(|refusal| refusal.code() < 500)
+        {
+            self.mx.rates.record(source, verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed));
+        }
         let accepted = match passed {
             Ok(Passage::Discarded) => Ok(intake.id),
             Ok(_) if report_address::receives(&intake.incoming.transaction) => {
@@ -187,11 +204,29 @@ impl MxPolicy {
             Ok(RecipientLookup::Remote { is_current: false, .. }) => TRY_AGAIN,
             Err(refusal) => refusal,
         };
-        self.record_refusal(peer, transaction, Some(&candidate.path), &refusal);
-        let from = transaction.sender.as_ref().map(ToString::to_string).unwrap_or_default();
-        let (to, peer) = (&candidate.path, &peer.address);
-        tracing::info!(%peer, from, %to, reply = %refusal, "recipient refused");
+        self.refuse_recipient(peer, transaction, &candidate.path, &refusal);
         Err(refusal)
+    }
+
+    /// Adds a refused recipient to trace and log.
+    fn refuse_recipient(
+        &self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        to: &ForwardPath,
+        refusal: &Reply,
+    ) {
+        self.record_refusal(peer, transaction, Some(to), refusal);
+        let from = transaction.sender.as_ref().map(ToString::to_string).unwrap_or_default();
+        tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
+    }
+
+    /// Returns what the rate limits count by; `None` if they do not apply to this client.
+    fn limited_source<'t>(&self, peer: &Peer, transaction: &'t Transaction<Admission>) -> Option<Source<'t>> {
+        let client = peer.address.ip();
+        let is_limited =
+            !self.mx.rates.is_empty() && self.role == Role::Mx && self.mx.judge.applies_to(client);
+        is_limited.then(|| Source { client, sender: &transaction.sender, now: self.mx.acceptor.now() })
     }
 
     fn record_refusal(
@@ -261,6 +296,7 @@ impl MxPolicy {
         let judged = judge.judge(Arrival {
             id: &id,
             domains: &domains,
+            addressees: addressees(&intake.incoming.transaction),
             client,
             recipients: &recipients,
             received_field: &received_field,
@@ -341,6 +377,18 @@ fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<DomainId> {
     domains.sort_unstable();
     domains.dedup();
     domains
+}
+
+fn addressees(transaction: &Transaction<Admission>) -> Addressees {
+    let all = || transaction.recipients.iter().map(|recipient| &recipient.admission.wanted);
+    let is_role = |wanted: &ResolvedRecipient| is_role(wanted.address.local_part());
+    if all().all(is_role) {
+        Addressees::Roles
+    } else if all().all(|wanted| wanted.has_no_mailbox() && !is_role(wanted)) {
+        Addressees::WithoutMailbox
+    } else {
+        Addressees::Other
+    }
 }
 
 fn delivered(path: &ForwardPath, id: &str) -> Reply {

@@ -16,7 +16,7 @@ use super::recipients::{Admission, RecipientResolver};
 use super::sent_copy;
 use crate::checks::Judged;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Origin, Recipient};
-use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::forwarding::{RestrictedForwards, Restriction};
 use crate::deliver::journal::Journal;
 use crate::deliver::{AcceptRequest, expand, storage_reply};
 use crate::limits::HOPS;
@@ -97,7 +97,7 @@ impl PendingMessage {
     /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok` this server is
     /// responsible for it. A backup region runs no scripts, which need the mail store.
     pub async fn accept(
-        self,
+        mut self,
         resolver: &RecipientResolver,
         acceptor: &Acceptor,
         peer: &Peer,
@@ -112,7 +112,13 @@ impl PendingMessage {
             Acceptor::Deliverer(_) => self.journal(resolver).await?,
             _ => Journal::default(),
         };
+        if submitter.is_none() {
+            self.remove_loops()?;
+        }
+        let restricted = self.restrict_forwards();
         let mut arrival = self.arrival(resolver.host().as_str(), peer, acceptor.now()).await?;
+        restricted.hold(&mut arrival.envelope);
+        restricted.record(acceptor.trace(), id);
         let filter = resolver.mail_filter(acceptor);
         let follow_ups = match &filter {
             Some(filter) => Box::pin(filter.apply(&mut arrival)).await.inspect_err(|refusal| {
@@ -150,6 +156,35 @@ impl PendingMessage {
         }
     }
 
+    /// Removes recipients that have forwarded this message before (RFC 5321 §6.3).
+    fn remove_loops(&mut self) -> Result<(), Reply> {
+        let ReceivedMessage { transaction, message, .. } = &mut self.incoming;
+        let section = &message[..header::length(message)];
+        transaction.recipients.retain(|recipient| {
+            let wanted = &recipient.admission.wanted;
+            let address = wanted.address.address().filter(|_| wanted.is_forwarded());
+            !address.is_some_and(|address| received::was_delivered_to(section, &address))
+        });
+        if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
+    }
+
+    /// Applies the result of the checks to the recipients that forward.
+    fn restrict_forwards(&mut self) -> RestrictedForwards {
+        let mut restricted = RestrictedForwards::default();
+        let Some(judged) = &self.judged else { return restricted };
+        for recipient in &mut self.incoming.transaction.recipients {
+            let Admission { wanted, domain } = &mut recipient.admission;
+            let restriction = match domain {
+                _ if wanted.external.addresses.is_empty() => continue,
+                Some(domain) if judged.is_junk(*domain) => Restriction::Junk,
+                _ if judged.fails_dmarc_elsewhere => Restriction::FailsDmarc,
+                _ => continue,
+            };
+            restricted.restrict(&wanted.address.clone(), std::slice::from_mut(wanted), restriction);
+        }
+        restricted
+    }
+
     async fn journal(&self, resolver: &RecipientResolver) -> Result<Journal, Reply> {
         let admitted = || self.incoming.transaction.recipients.iter().map(|recipient| &recipient.admission);
         let domains = admitted().filter_map(|admission| admission.domain);
@@ -167,10 +202,7 @@ impl PendingMessage {
         let Transaction { client_helo, sender, parameters, recipients, .. } = transaction;
         let message = Bytes::from(message);
         let domains = recipients.iter().find_map(|recipient| recipient.admission.domain);
-        let mut wanted: Vec<_> = recipients.into_iter().map(|recipient| recipient.admission.wanted).collect();
-        if self.submitter.is_none() {
-            remove_loops(&mut wanted, &message)?;
-        }
+        let wanted: Vec<_> = recipients.into_iter().map(|recipient| recipient.admission.wanted).collect();
         let recipients = expand::expand(&wanted, due);
         let forwards = expand::forwards(&wanted, &recipients);
         let (body, smtp_utf8) = required_extensions(&parameters, &sender, &recipients, &message).await?;
@@ -270,16 +302,6 @@ fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -
         text.push_str(&format!(", try again after {}", date::rfc5322(Timestamp::now().plus(wait))));
     }
     Reply::with_text(450, EnhancedCode(4, 7, 1), text)
-}
-
-/// Removes recipients that have forwarded this message before (RFC 5321 §6.3).
-fn remove_loops(wanted: &mut Vec<ResolvedRecipient>, message: &[u8]) -> Result<(), Reply> {
-    let section = &message[..header::length(message)];
-    wanted.retain(|one| {
-        let address = one.address.address().filter(|_| one.is_forwarded());
-        !address.is_some_and(|address| received::was_delivered_to(section, &address))
-    });
-    if wanted.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
 }
 
 /// Returns TLS version and cipher of the client's connection.

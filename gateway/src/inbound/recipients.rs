@@ -131,13 +131,13 @@ impl RecipientResolver {
             }
             Resolution::NotLocal { is_current } => Ok(RecipientLookup::Remote { mailbox, is_current }),
             Resolution::Unknown => Err(storage_reply::NO_SUCH_USER),
-            Resolution::Deliver { accounts, forwards, groups } => {
+            Resolution::Deliver { accounts, forwards, groups, external } => {
                 if forwards.is_empty() && !is_role(mailbox.local_part()) {
                     self.check_quota(&accounts, size_octets).await?;
                 }
                 let domain = self.domain_of(&mailbox, &accounts).await?;
                 let mut wanted = ResolvedRecipient::local(mailbox, accounts, &forwards);
-                wanted.groups = groups;
+                (wanted.groups, wanted.external) = (groups, external);
                 wanted.notify = candidate.parameters.notify;
                 wanted.original = candidate.parameters.original_recipient.clone();
                 Ok(RecipientLookup::Local(Admission { wanted, domain: Some(domain) }))

@@ -100,6 +100,12 @@ pub fn neighbourhood_key(address: IpAddr) -> IpAddr {
     }
 }
 
+/// Returns the key for the network of one organization: the IPv4 /24, or the IPv6 /48.
+pub fn network_key(address: IpAddr) -> IpAddr {
+    let address = address.to_canonical();
+    prefix_of(address, if address.is_ipv4() { 24 } else { 48 })
+}
+
 fn prefix_of(address: IpAddr, bits: u8) -> IpAddr {
     match address {
         IpAddr::V4(address) => {

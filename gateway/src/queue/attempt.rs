@@ -57,7 +57,12 @@ impl Worker {
             && envelope.recipients.iter().all(Recipient::is_final)
             && envelope.reopen_unreported()
         {
-            tracing::error!(%id, "cannot deliver a message whose sender gets no report, holding it");
+            match envelope.is_junk(envelope.body_domain) {
+                true => tracing::info!(%id, "junk is not passed on, holding it"),
+                false => {
+                    tracing::error!(%id, "cannot deliver a message whose sender gets no report, holding it")
+                }
+            }
             return self.hold(&claim, &envelope.payload()).await;
         }
         self.record_list_bounces(&envelope).await;

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage::bodies::{Owner, StagedBody};
-use sterna_storage::directory::{AddressGroup, Directory, MemberToken, Resolution};
+use sterna_storage::directory::{AddressGroup, Directory, ExternalForwards, MemberToken, Resolution};
 use sterna_storage::queue::{Claim, Entry};
 use sterna_storage::trace::Term;
 use sterna_storage::types::{Address, BodyId, OperationId, QueueId, Secret, Timestamp};
@@ -14,6 +14,8 @@ use sterna_storage::{Error, Result};
 use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
+use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::forwarding::{RestrictedForwards, Restriction};
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::{AcceptRequest, RecipientFailure, expand, list_bounces, reserve_queue_id};
 use crate::limits;
@@ -128,14 +130,17 @@ impl Worker {
                 }
             };
             let next = next.unwrap_or_else(|| ALL_MEMBERS.to_owned());
-            let recipients = self.recipients(envelope, group, members).await?;
+            let (recipients, restricted) = self.recipients(envelope, group, members).await?;
             count += recipients.len();
             let mut entries = Vec::new();
             let size = if group.is_list { limits::LIST_ENTRY_RECIPIENTS } else { limits::GROUP_PAGE };
             let mut recipients = recipients.into_iter().peekable();
             while recipients.peek().is_some() {
                 let some = recipients.by_ref().take(size).collect();
-                entries.extend(self.member_entry(claim, envelope, &mailing, some).await?);
+                let mut of_members =
+                    member_envelope(envelope, &mailing, some, self.inner.parts.unsubscribe_url.as_deref());
+                restricted.hold(&mut of_members);
+                entries.extend(self.member_entry(claim, &mailing, of_members).await?);
             }
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
@@ -144,6 +149,7 @@ impl Worker {
             self.commit_entries(claim, &changed, &mailing, &entries).await?;
             *envelope = changed;
             after = Some(next);
+            restricted.record(self.trace(), claim.entry.id);
             for MemberEntry { entry, envelope, follow_ups } in entries {
                 self.record_member_entry(claim.entry.id, entry.id, &envelope);
                 self.inner.parts.filter.follow_up(follow_ups).await;
@@ -188,41 +194,51 @@ impl Worker {
         envelope: &Envelope,
         group: &AddressGroup,
         members: Vec<Address>,
-    ) -> Result<Vec<(Recipient, Address)>> {
+    ) -> Result<(Vec<(Recipient, Address)>, RestrictedForwards)> {
         let parts = &self.inner.parts;
         let mut seen = HashSet::new();
         if !group.is_list {
             seen.extend(envelope.recipients.iter().map(identity));
         }
-        let mut recipients = Vec::with_capacity(members.len());
+        let (mut known, mut destinations) = (Vec::new(), Vec::new());
         for member in members {
             let address = SmtpAddress::from(&member);
             let resolved = match parts.directory.resolve(&member).await? {
-                Resolution::NotLocal { .. } => expand::ResolvedRecipient::remote(address),
-                Resolution::Deliver { accounts, forwards, .. } => {
-                    expand::ResolvedRecipient::local(address, accounts, &forwards)
+                Resolution::NotLocal { .. } => {
+                    let external = ExternalForwards { addresses: vec![member.clone()], accounts: Vec::new() };
+                    ResolvedRecipient { external, ..ResolvedRecipient::remote(address) }
+                }
+                Resolution::Deliver { accounts, forwards, external, .. } => {
+                    ResolvedRecipient { external, ..ResolvedRecipient::local(address, accounts, &forwards) }
                 }
                 Resolution::Unknown => {
                     list_bounces::record(&parts.directory, group, &member).await;
                     continue;
                 }
             };
+            known.push(member);
+            destinations.push(resolved);
+        }
+        let mut restricted = RestrictedForwards::default();
+        if let Some(restriction) = restriction(envelope, group) {
+            restricted.restrict(&SmtpAddress::from(&group.address), &mut destinations, restriction);
+        }
+        let mut recipients = Vec::with_capacity(known.len());
+        for (member, resolved) in known.into_iter().zip(destinations) {
             let new = expand::expand(&[resolved], parts.queue.now()).into_iter();
             recipients.extend(new.filter(|new| seen.insert(identity(new))).map(|new| (new, member.clone())));
         }
-        Ok(recipients)
+        Ok((recipients, restricted))
     }
 
     /// Creates a queue entry for some members, and runs their scripts. `None` if all of them reject the message.
     async fn member_entry(
         &self,
         claim: &Claim,
-        original: &Envelope,
         mailing: &Mailing<'_>,
-        recipients: Vec<(Recipient, Address)>,
+        envelope: Envelope,
     ) -> Result<Option<MemberEntry>> {
         let parts = &self.inner.parts;
-        let envelope = member_envelope(original, mailing, recipients, parts.unsubscribe_url.as_deref());
         let (id, message) = (QueueId::new(Timestamp::now()), mailing.message.clone());
         let mut request =
             AcceptRequest { id, envelope, message, memory: None, sent: None, journal: Vec::new() };
@@ -282,6 +298,15 @@ impl Worker {
         if envelope.groups.as_ref().is_some_and(|groups| !groups.copies.is_empty()) {
             list_bounces::record_failures(directory, envelope).await;
         }
+    }
+}
+
+/// Returns what the result of the checks means for members at other systems.
+fn restriction(envelope: &Envelope, group: &AddressGroup) -> Option<Restriction> {
+    match envelope.is_junk(group.domain) {
+        true => Some(Restriction::Junk),
+        // A mailing list changes From instead.
+        false => (envelope.fails_dmarc_elsewhere && !group.is_list).then_some(Restriction::FailsDmarc),
     }
 }
 

@@ -59,6 +59,7 @@ impl MailFilter {
             }
             let decided = Box::pin(self.decide(arrival, at, &scripts, &mut follow_ups));
             let Some(decision) = decided.await.map_err(failed)? else { continue };
+            decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(arrival.id)));
             rejections.extend(decision.rejection.map(|reason| (at, reason)));
             add_recipients(&mut arrival.envelope, at, decision.forwards);
             add_filing(&mut arrival.envelope, decision.filing);

@@ -7,16 +7,24 @@ use sterna_storage::{Error, Result};
 
 use crate::deliver::envelope::Recipient;
 use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
-use crate::deliver::{AcceptRequest, expand};
+use crate::deliver::{AcceptRequest, expand, forwarding};
 use crate::message::{header, received};
 use crate::sieve::{Action, Destination, HeaderEdit, Outcome};
 use crate::smtp::codec::SmtpAddress;
+use crate::trace::steps::StepBuilder;
+
+/// The copy that a recipient gets without a script.
+const USUAL_COPY: FiledCopy = FiledCopy { mailbox: None, flags: Vec::new(), edits: 0 };
 
 /// What the scripts want done with one recipient's message.
 pub(super) struct Decision {
     pub(super) filing: Filing,
     pub(super) forwards: Vec<Recipient>,
     pub(super) rejection: Option<String>,
+    /// Steps for the trace, where the result of the checks has changed a redirect.
+    pub(super) steps: Vec<StepBuilder>,
+    /// Whether a redirect leads to another system.
+    is_forwarded_elsewhere: bool,
 }
 
 /// A recipient of a message, and the stores that know its folders and other addresses.
@@ -40,6 +48,8 @@ impl Plan<'_> {
             filing: Filing { account: self.account.id, copies: Vec::new(), edits },
             forwards: Vec::new(),
             rejection: None,
+            steps: Vec::new(),
+            is_forwarded_elsewhere: false,
         };
         for action in &outcome.actions {
             let failure = match action {
@@ -59,6 +69,11 @@ impl Plan<'_> {
             if let Some(reason) = failure {
                 return Ok(Err((action.clone(), reason)));
             }
+        }
+        let may_be_refused = decision.is_forwarded_elsewhere && self.arrival.envelope.fails_dmarc_elsewhere;
+        if may_be_refused && decision.filing.copies.is_empty() {
+            add_copy(&mut decision.filing, USUAL_COPY);
+            decision.steps.push(forwarding::copy_kept(self.account.address.to_string()));
         }
         Ok(Ok(decision))
     }
@@ -112,8 +127,13 @@ impl Plan<'_> {
             None => false,
         };
         // Junk is never forwarded: other servers would take this one for its source.
-        if is_loop || is_own || self.arrival.envelope.is_junk(self.account.domain) {
-            add_copy(&mut decision.filing, FiledCopy { mailbox: None, flags: Vec::new(), edits: 0 });
+        let is_junk = self.arrival.envelope.is_junk(self.account.domain);
+        if is_junk {
+            let targets = std::iter::once(target.to_string());
+            decision.steps.push(forwarding::not_forwarded(&self.recipient.address, targets));
+        }
+        if is_loop || is_own || is_junk {
+            add_copy(&mut decision.filing, USUAL_COPY);
             return Ok(Ok(()));
         }
         let resolved = match target.address() {
@@ -121,9 +141,13 @@ impl Plan<'_> {
             None => Resolution::NotLocal { is_current: true },
         };
         let wanted = match resolved {
-            Resolution::NotLocal { .. } => expand::ResolvedRecipient::remote(target),
+            Resolution::NotLocal { .. } => {
+                decision.is_forwarded_elsewhere = true;
+                expand::ResolvedRecipient::remote(target)
+            }
             Resolution::Unknown => return Ok(Err(format!("redirect: {address} does not exist"))),
-            Resolution::Deliver { accounts, forwards, .. } => {
+            Resolution::Deliver { accounts, forwards, external, .. } => {
+                decision.is_forwarded_elsewhere |= !external.addresses.is_empty();
                 expand::ResolvedRecipient::local(target, accounts, &forwards)
             }
         };

@@ -122,6 +122,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "An account has sent spam and cannot send for now: the log names it"
+      - alert: SternaDnsListOff
+        expr: max by (job) (sterna_dns_lists_off) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} DNS block or allow lists give wrong answers and are switched off: the log names them"
       - alert: SternaDeliveryFails
         expr: |
           sum by (job) (rate(sterna_deliveries_total{destination="remote", result!="delivered"}[1h]))

@@ -106,6 +106,8 @@ fn errors_name_line_and_key() {
     assert_wrong("[policy]\ndmarc_fail = \"reject\"\n", 2, "policy.dmarc_fail", "unknown variant");
     let list = "[[policy.dnsbl]]\nzone = \"x.test\"\nscore = 4\nlisted = [\"127.0.0.9-127.0.0.2\"]\n";
     assert_wrong(list, 4, "policy.dnsbl.listed", "use an address, or a range");
+    let list = "[[policy.dnswl]]\nzone = \"x.test\"\nscore = -4\nlisted = [\"127.0.0.2\"]\n";
+    assert_wrong(list, 1, "policy.dnswl.score", "it is subtracted");
     assert_wrong("[filters]\nclamd = { address = \"x\" }\n", 2, "filters.clamd.address", "use HOST:PORT");
     let slow = "[[filters.milter]]\naddress = \"x:1\"\ntimeout_seconds = 301\n";
     assert_wrong(slow, 1, "filters.milter.timeout_seconds", "between 1 and 300");
@@ -141,6 +143,18 @@ fn errors_name_line_and_key() {
 fn route(lines: &str) -> RouteConfig {
     let config = Config::parse(&format!("[[outbound.route]]\ndomain = \"*\"\n{lines}")).expect("valid");
     config.outbound.outbound_config(&config.host_name()).routes.remove(0)
+}
+
+#[test]
+fn source_addresses_may_have_names() {
+    let named = r#"{ address = "192.0.2.2", helo_name = "out.example.org" }"#;
+    let sources = route(&format!("source_addresses = [\"192.0.2.1\", {named}]")).source_addresses;
+    let names: Vec<_> = sources.iter().map(|one| one.helo_name.as_ref().map(|name| name.as_str())).collect();
+    assert_eq!(names, [None, Some("out.example.org")]);
+    let misspelled =
+        "[[outbound.route]]\ndomain = \"*\"\nsource_addresses = [{ address = \"::1\", helo = \"a.b\" }]";
+    let error = Config::parse(misspelled).expect_err("invalid").to_string();
+    assert!(error.contains("write a source address as"), "{error}");
 }
 
 #[test]
@@ -196,7 +210,7 @@ fn contradicting_route_settings_are_refused() {
         ("host = \"smtps://smtp.example.net\"".to_owned(), "write its name or IP address"),
         ("host = \"[smtp.example.net\"".to_owned(), "write its name or IP address"),
         ("host = \"\"".to_owned(), "write its name or IP address"),
-        ("source_addresses = [\"192.0.2.1\", \"192.0.2.2\"]".to_owned(), "more than one address"),
+        ("source_addresses = [\"192.0.2.1\", \"192.0.2.1\"]".to_owned(), "192.0.2.1 twice"),
         ("source_addresses = [\"0.0.0.0\"]".to_owned(), "is not an address of this machine"),
         ("source_addresses = [\"::1\"]\naddress_family = \"ipv4\"".to_owned(), "no address of the family"),
     ] {
@@ -422,4 +436,18 @@ fn relative_paths_resolve_from_configuration_folder() {
     assert_eq!(said, format!("{}:2: smtp.recipients: 5 is not between 100 and 10000", path.display()));
     let missing = Config::load(Path::new("/nowhere/sterna.toml")).expect_err("refused").to_string();
     assert!(missing.starts_with("/nowhere/sterna.toml: cannot be read"), "{missing}");
+}
+
+#[test]
+fn incomplete_login_tables_are_refused() {
+    let provider = "[[login.oidc]]\nissuer = \"https://a.example\"\naudience = [\"mail\"]\n";
+    let ldap = "[[login.ldap]]\nservers = [\"ldaps://a.example\"]\nuser = \"{address}\"\n";
+    for (table, setting, message) in [
+        (provider, "client_id = \"sterna\"", "set both client_id and"),
+        (provider, "introspection_url = \"http://a.example\"", "must begin with https"),
+        (ldap, "hash_attribute = \"userPassword\"", "needs search_base"),
+    ] {
+        let errors = wrong(&format!("{table}{setting}\n"));
+        assert!(errors[0].2.contains(message), "{errors:?}");
+    }
 }

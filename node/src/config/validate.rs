@@ -157,8 +157,16 @@ pub(super) fn warnings(config: &Config) -> Vec<String> {
     });
     let ignored = config.bodies.ignored_settings().into_iter().chain(config.metadata.ignored_settings());
     let ignored = ignored.chain(config.proxy_protocol.ignored_settings());
+    let negative = config.policy.dnsbl.iter().filter(|list| list.score < 0.0);
+    let ignored = ignored.chain(negative.map(|list| {
+        format!(
+            "the negative score of {} in policy.dnsbl is ignored: allow lists belong in policy.dnswl",
+            list.zone
+        )
+    }));
     let routes = outbound_route::warnings(&config.outbound.route).into_iter();
     let routes = routes.chain(ldap::warnings(&config.login.ldap));
+    let routes = routes.chain(config.login.sql.iter().filter_map(|table| table.warning()));
     let FiltersConfig { rspamd, spamd, clamd, milter, outgoing, learning: _ } = &config.filters;
     let has_no_filter =
         *outgoing && rspamd.is_none() && spamd.is_none() && clamd.is_none() && milter.is_empty();
@@ -221,6 +229,12 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
         wrong.push((
             "queue.first_retry_seconds",
             format!("is greater than queue.longest_retry_seconds ({longest})"),
+        ));
+    }
+    for list in config.policy.dnswl.iter().filter(|list| !(0.0..=100.0).contains(&list.score)) {
+        wrong.push((
+            "policy.dnswl.score",
+            format!("{} is not between 0 and 100: it is subtracted", list.score),
         ));
     }
     if !(1.0..=100.0).contains(&config.policy.junk_score) {

@@ -9,6 +9,7 @@ use sterna_gateway::filters::milter::Milters;
 use sterna_gateway::inbound::acceptor::Acceptor;
 use sterna_gateway::inbound::mx::Mx;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
+use sterna_gateway::inbound::rate_limits::RateLimits;
 use sterna_gateway::inbound::recipients::{QuotaSource, RecipientResolver};
 use sterna_gateway::net::ConnectionLimits;
 use sterna_gateway::reports::Observer;
@@ -76,10 +77,11 @@ impl BackupRegion {
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
         let judge = listeners::judge(config, directory.clone())?;
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
+        let rates = RateLimits::new(&config.policy.messages_per_hour);
         // The primary region has the store for what is reported.
         let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
         let milters = Milters::new(&config.filters.milter);
-        let inbound = Mx { recipients, acceptor, judge, probing, observer, milters };
+        let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
         let ports = listeners::bind_mx(config, sessions, clients, Arc::new(inbound))?;
         let connections = ports.iter().map(BoundListener::connections).collect();
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sterna_gateway::deliver::Deliverer;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
+use sterna_gateway::inbound::rate_limits::RateLimits;
 use sterna_gateway::login::Authenticator;
 use sterna_gateway::net::{Drain, MemoryBudget, ServerTls};
 use sterna_gateway::reports::Observer;
@@ -56,6 +57,8 @@ pub struct NodeContext {
     pub(crate) backups: Option<BackupService>,
     /// Counts the unknown recipients of each client.
     pub probing: ProbingLimit,
+    /// Counts the messages of other servers.
+    pub rates: RateLimits,
     /// Counts what is reported to other domains.
     pub observer: Observer,
     /// Posts to push services; `None` if that is off.

@@ -256,6 +256,7 @@ fn bind_smtp(
         acceptor: runtime.deliverer.clone().into(),
         judge: judge(config, stores.directory.clone())?,
         probing: runtime.probing.clone(),
+        rates: runtime.rates.clone(),
         observer: runtime.observer.clone(),
         milters: milters.clone(),
     });
@@ -305,6 +306,7 @@ fn add_mx(
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
     let (options, is_open) = (smtp_options(config, "mx", TlsMode::Plain), sessions.health.is_mx_open());
+    sessions.drain.spawn(inbound.judge.clone().watch_lists(sessions.drain.clone()));
     let handler = serve_inbound(config, sessions, inbound, Role::Mx);
     ports.add_closable(&config.smtp.mx, &options, &is_open, handler)
 }
@@ -400,7 +402,11 @@ fn bind_pop3(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyho
         authenticator: runtime.authenticator.clone(),
         directory: runtime.stores.directory.clone(),
         store: runtime.stores.mail.clone(),
-        locks: MaildropLocks::default(),
+        locks: MaildropLocks::new(
+            runtime.stores.mail.clone(),
+            runtime.stores.queue.incarnation(),
+            runtime.drain.clone(),
+        ),
         budget: runtime.budget.clone(),
         drain: runtime.drain.clone(),
     });

@@ -7,6 +7,7 @@ use anyhow::Context;
 use sterna_gateway::deliver::{Deliverer, DelivererParts};
 use sterna_gateway::dns::Resolver;
 use sterna_gateway::inbound::probing_limit::ProbingLimit;
+use sterna_gateway::inbound::rate_limits::RateLimits;
 use sterna_gateway::login::Authenticator;
 use sterna_gateway::net::{Drain, MemoryBudget};
 use sterna_gateway::outbound::verified_tls;
@@ -260,6 +261,7 @@ impl NodeStart<'_> {
             trace,
             backups,
             probing,
+            rates: RateLimits::new(&config.policy.messages_per_hour),
             push: config.push.enabled.then(|| push_client(config)).transpose()?,
             observer: if config.reports.send && !is_backup { Observer::new() } else { Observer::default() },
         })
@@ -373,6 +375,7 @@ impl Workers {
         let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
         cleanup::spawn(stores.clone(), kept, &tasks, stop.clone());
         let counters = SharedCounters::new(stores.mail_db.clone());
+        tasks.spawn(runtime.rates.clone().share(counters.clone(), stop.clone()));
         tasks.spawn(runtime.probing.clone().share(counters, stop.clone()));
         tasks.spawn(runtime.trace.clone().run(stop.clone()));
         tasks.spawn(runtime.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));

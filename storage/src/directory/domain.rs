@@ -58,6 +58,8 @@ impl Directory {
             needs_second_factor: false,
             trash_days: Some(limits::NEW_DOMAIN_TRASH_DAYS),
             journal: None,
+            rules: Vec::new(),
+            personal_aliases: 0,
         };
         check(&domain)?;
         let id = domain.id;
@@ -87,6 +89,7 @@ impl Directory {
             let id = domain_in(tx, name).await?;
             let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
             let before = self.shared.decode_domain(&value)?;
+            self.precondition.check("the domain", &before)?;
             let mut domain = before.clone();
             update(&mut domain)?;
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
@@ -105,6 +108,7 @@ impl Directory {
         let deleted = Mutex::new(None);
         self.change(async |tx| {
             let id = domain_in(tx, name).await?;
+            self.check_precondition_in(tx, name).await?;
             let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
             if tx.range(keys::members(id), one).next().await?.is_some() {
                 return Err(Error::Invalid(
@@ -144,8 +148,22 @@ impl Directory {
         Ok(())
     }
 
+    /// Checks the precondition of this handle, before a change of a domain that takes several transactions.
+    pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
+        self.check_precondition_in(&mut self.shared.database.begin(), name).await
+    }
+
+    async fn check_precondition_in(&self, tx: &mut Transaction, name: &DomainName) -> Result<()> {
+        if !self.precondition.is_set() {
+            return Ok(());
+        }
+        let id = domain_in(tx, name).await?;
+        let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
+        self.precondition.check("the domain", &self.shared.decode_domain(&value)?)
+    }
+
     async fn clear_addresses(&self, id: DomainId) -> Result<()> {
-        for range in keys::groups_of(id) {
+        for range in keys::groups_of(id).chain([keys::personal_aliases(id)]) {
             self.shared.database.clear_range_in_batches(range).await?;
         }
         self.shared.database.clear_range_in_batches(keys::addresses(id, None)).await
@@ -252,16 +270,37 @@ async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord
     Ok(())
 }
 
-fn check(domain: &Domain) -> Result<()> {
-    if domain.trash_days.is_some_and(|days| !(1..=limits::TRASH_DAYS).contains(&days)) {
-        let most = limits::TRASH_DAYS;
-        return Err(Error::Invalid(format!("trash_days must be between 1 and {most}").into()));
+/// Checks a value of [`Domain::trash_days`].
+pub fn check_trash_days(days: u32) -> Result<()> {
+    let most = limits::TRASH_DAYS;
+    match (1..=most).contains(&days) {
+        true => Ok(()),
+        false => Err(Error::Invalid(format!("trash_days must be between 1 and {most}").into())),
     }
+}
+
+/// Checks a value of [`Domain::personal_aliases`].
+pub fn check_personal_aliases(count: u32) -> Result<()> {
+    let most = limits::PERSONAL_ALIASES;
+    match count <= most {
+        true => Ok(()),
+        false => Err(Error::Invalid(format!("{count} personal aliases, at most {most}").into())),
+    }
+}
+
+fn check(domain: &Domain) -> Result<()> {
+    domain.trash_days.map(check_trash_days).transpose()?;
+    check_personal_aliases(domain.personal_aliases)?;
     if let Some(DomainRelay { host, port, .. }) = &domain.relay {
         let is_host = host.parse::<DomainName>().is_ok() || host.parse::<IpAddr>().is_ok();
         if !is_host || *port == 0 {
             return Err(Error::Invalid(format!("{host:?}, port {port}: not a server to relay to").into()));
         }
+    }
+    if domain.rules.len() > limits::MAIL_RULES {
+        return Err(Error::TooLarge(
+            format!("{} rules, at most {}", domain.rules.len(), limits::MAIL_RULES).into(),
+        ));
     }
     if domain.dkim.len() > limits::DKIM_KEYS {
         let (is, most) = (domain.dkim.len(), limits::DKIM_KEYS);

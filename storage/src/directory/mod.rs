@@ -1,10 +1,11 @@
 //! The directory: domains, accounts and aliases, and the resolution of addresses to recipients.
 //!
 //! Reading order:
-//! - public types, stored records and their keys
+//! - public types, stored records, their keys and their revisions
 //! - the change log, the cache that it invalidates, and notifications of changed accounts
 //! - lookups of single records, in the database or the local replica
-//! - [`Directory`] with its operations on domains, accounts, aliases, groups and recipients at other servers
+//! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients at other
+//!   servers
 //! - encrypted DKIM keys, mail filter scripts, and the secret of marks in mail
 //! - roles of administrators, logins in browsers, second factors, and passwords of programs
 //! - resolution of addresses
@@ -27,11 +28,14 @@ mod group;
 mod group_members;
 mod keys;
 mod lookup;
+mod mail_rule;
 mod model;
+mod personal_alias;
 mod records;
 mod relay_recipients;
 mod rename;
 mod resolve;
+mod revision;
 mod scram;
 mod scripts;
 mod second_factor;
@@ -42,21 +46,24 @@ mod store;
 mod tests;
 mod web_session;
 
-pub use account::{NewAccount, held_error};
+pub use account::{NewAccount, check_display_name, check_targets, held_error};
 pub use admin_role::AdminRole;
 pub use api_token::ApiToken;
-pub use app_password::AppPassword;
+pub use app_password::{AppPassword, Restrictions};
 pub use create_accounts::AccountCreation;
-pub use domain::NewDomain;
+pub use domain::{NewDomain, check_personal_aliases, check_trash_days};
 pub use group::{AddressGroup, GroupSenders, NewGroup, SendAs};
 pub use group_members::{GroupMember, MemberCursor, MemberToken};
 pub(crate) use keys::{all_of_log as bound_to_engine, is_account_key};
+pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use model::{
     Account, Alias, AliasDomain, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy, DomainRelay,
     DomainScripts, FailureAction, FilterScript, FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page,
     ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword,
 };
-pub use resolve::{Resolution, is_role};
+pub use personal_alias::PersonalAlias;
+pub use resolve::{ExternalForwards, Resolution, is_role};
+pub use revision::{Precondition, Revised};
 pub use second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use store::{Directory, DirectoryConfig};
 pub use web_session::WebSession;

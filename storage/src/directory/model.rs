@@ -1,6 +1,7 @@
 //! Public types of the directory. Those with secrets cannot be serialized: a secret leaves them only through
 //! [`Secret::expose`].
 
+use super::mail_rule::MailRule;
 use crate::types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
 
 /// A domain for which this system stores mail.
@@ -34,6 +35,10 @@ pub struct Domain {
     pub trash_days: Option<u32>,
     /// Gets a copy of all mail from and to its accounts, for an archive.
     pub journal: Option<Address>,
+    /// Rules for incoming mail. The first one that matches decides.
+    pub rules: Vec<MailRule>,
+    /// Personal aliases that each of its accounts may have.
+    pub personal_aliases: u32,
 }
 
 /// Where a domain's mailboxes are. This system passes on the mail for all recipients that are not accounts or aliases

@@ -58,6 +58,11 @@ pub(super) struct DomainRecord {
     trash_days: Option<u32>,
     #[serde(default)]
     journal: Option<Address>,
+    /// As text, so that a rule of a later release does not make the record unreadable.
+    #[serde(default)]
+    rules: Vec<String>,
+    #[serde(default)]
+    personal_aliases: u32,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -108,6 +113,8 @@ impl From<&Domain> for DomainRecord {
             needs_second_factor: domain.needs_second_factor,
             trash_days: domain.trash_days,
             journal: domain.journal.clone(),
+            rules: domain.rules.iter().map(ToString::to_string).collect(),
+            personal_aliases: domain.personal_aliases,
         }
     }
 }
@@ -141,6 +148,8 @@ impl From<DomainRecord> for Domain {
             needs_second_factor: record.needs_second_factor,
             trash_days: record.trash_days,
             journal: record.journal,
+            rules: record.rules.iter().filter_map(|rule| rule.parse().ok()).collect(),
+            personal_aliases: record.personal_aliases,
         }
     }
 }

@@ -32,7 +32,18 @@ pub enum Resolution {
         forwards: Vec<Address>,
         /// Groups among `forwards`.
         groups: Vec<Arc<AddressGroup>>,
+        /// The part of `forwards` that leaves this installation's domains.
+        external: ExternalForwards,
     },
+}
+
+/// Where an address sends its mail on to other systems.
+#[derive(Debug, Clone, Default)]
+pub struct ExternalForwards {
+    /// The addresses there. Not groups, and not recipients in domains that relay their mail.
+    pub addresses: Vec<Address>,
+    /// Accounts that forward to them without keeping a copy.
+    pub accounts: Vec<Arc<Account>>,
 }
 
 /// Separates a local part from a detail that its owner can choose freely: `ann+lists@` is `ann@` unless it
@@ -136,7 +147,9 @@ impl Lookup<'_> {
                 Resolution::Unknown => {}
                 Resolution::NotLocal { .. } => {
                     let (accounts, forwards) = (Vec::new(), vec![postmaster.clone()]);
-                    return Ok(Resolution::Deliver { accounts, forwards, groups: Vec::new() });
+                    // The address itself is the recipient: nothing forwards the mail.
+                    let (groups, external) = (Vec::new(), ExternalForwards::default());
+                    return Ok(Resolution::Deliver { accounts, forwards, groups, external });
                 }
                 found @ Resolution::Deliver { .. } => return Ok(found),
             }
@@ -312,6 +325,7 @@ struct ExpansionResult {
     accounts: Vec<Arc<Account>>,
     forwards: Vec<Address>,
     groups: Vec<Arc<AddressGroup>>,
+    external: ExternalForwards,
     /// Accounts that only forward their mail.
     forward_only: Vec<(ExpansionNode, Arc<Account>)>,
 }
@@ -373,6 +387,7 @@ impl ExpansionResult {
     fn arrive_elsewhere(&mut self, place: &ExpansionNode) {
         if let ExpansionNode::Elsewhere(address) = place {
             self.forwards.push(address.clone());
+            self.external.addresses.push(address.clone());
             self.reached.insert(place.clone());
         }
     }
@@ -395,25 +410,41 @@ impl ExpansionResult {
     /// An account that only forwards keeps its mail if no forward reaches a recipient (loops, deleted
     /// addresses).
     fn finish(mut self) -> Resolution {
-        for (place, account) in std::mem::take(&mut self.forward_only) {
-            if !self.arrives_from(&place) {
-                self.keep(&account);
+        let forward_only = std::mem::take(&mut self.forward_only);
+        let forwarders: HashSet<_> = forward_only.iter().map(|(place, _)| place).collect();
+        for (place, account) in &forward_only {
+            let is_elsewhere = |next: &ExpansionNode| matches!(next, ExpansionNode::Elsewhere(_));
+            // Of several accounts on the way, the last one forwards to the other system.
+            let is_passed = |next: &ExpansionNode| {
+                next == place || !(self.reached.contains(next) || forwarders.contains(next))
+            };
+            if self.leads_to(place, is_elsewhere, is_passed) {
+                self.external.accounts.push(account.clone());
+            } else if !self.leads_to(place, |next| self.reached.contains(next), |_| true) {
+                self.keep(account);
             }
         }
         if self.accounts.is_empty() && self.forwards.is_empty() {
             return Resolution::Unknown;
         }
-        Resolution::Deliver { accounts: self.accounts, forwards: self.forwards, groups: self.groups }
+        let Self { accounts, forwards, groups, external, .. } = self;
+        Resolution::Deliver { accounts, forwards, groups, external }
     }
 
-    fn arrives_from(&self, place: &ExpansionNode) -> bool {
+    /// Returns whether mail gets from `place` to a goal, through addresses for which `is_passed` holds.
+    fn leads_to(
+        &self,
+        place: &ExpansionNode,
+        is_goal: impl Fn(&ExpansionNode) -> bool,
+        is_passed: impl Fn(&ExpansionNode) -> bool,
+    ) -> bool {
         let mut seen = HashSet::new();
         let mut work = vec![place];
         while let Some(place) = work.pop() {
-            if self.reached.contains(place) {
+            if is_goal(place) {
                 return true;
             }
-            if seen.insert(place) {
+            if is_passed(place) && seen.insert(place) {
                 work.extend(self.edges.get(place).into_iter().flatten());
             }
         }

@@ -18,7 +18,7 @@ pub(super) struct Folding {
 }
 
 /// Returns the text in its folded form.
-pub(super) fn folded(text: &str) -> String {
+pub(crate) fn folded(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     fold_into(text, &mut out);
     out

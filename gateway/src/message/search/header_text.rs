@@ -55,7 +55,7 @@ pub fn push_part_names(structure: &Structure<'_>, out: &mut String) {
 }
 
 /// Appends the names of a part in their folded form, one per line.
-pub(super) fn push_names(part: &Part<'_>, out: &mut String) {
+pub(crate) fn push_names(part: &Part<'_>, out: &mut String) {
     let disposition = part.disposition.iter().flat_map(|(_, parameters)| parameters);
     for (name, value) in part.parameters.iter().chain(disposition) {
         let plain = name.strip_suffix(b"*").unwrap_or(name);

@@ -16,7 +16,9 @@ mod part_text;
 mod text_needle;
 
 pub use documents::documents;
+pub(crate) use folding::folded;
 pub(super) use folding::has_no_width;
+pub(crate) use header_text::push_names;
 pub use header_text::{push_header, push_part_names};
 pub use html_text::displayed_text;
 pub use needle::{Needle, push_address};

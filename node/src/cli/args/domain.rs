@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand, ValueEnum};
-use sterna_storage::directory::{FailureAction, ListedAction, StsMode};
+use sterna_storage::directory::{FailureAction, ListedAction, MailRule, StsMode};
 use sterna_storage::types::DomainName;
 
 use crate::cli::byte_size::Quota;
@@ -177,6 +177,13 @@ pub struct DomainChanges {
     /// Incoming mail from clients that a block list has
     #[arg(long, value_enum, value_name = "ACTION")]
     pub listed_clients: Option<ListedChoice>,
+    /// Replace its rules for incoming mail; once for each rule. The first one that matches decides. Examples:
+    /// "refuse attachment .exe .js", "junk header Subject: casino", "accept sender partner.example"
+    #[arg(long = "rule", value_name = "RULE", conflicts_with = "no_rules")]
+    pub rules: Vec<MailRule>,
+    /// Remove its rules for incoming mail
+    #[arg(long)]
+    pub no_rules: bool,
     /// Ask other servers to send mail only by TLS with a valid certificate (MTA-STS). Begin with "testing", then
     /// publish the records that `sterna domain dns` prints
     #[arg(long, value_enum, value_name = "MODE")]
@@ -193,6 +200,9 @@ pub struct DomainChanges {
     /// Keep messages in Junk and Trash
     #[arg(long)]
     pub keep_trash: bool,
+    /// Let each account create this many aliases for itself, up to 200
+    #[arg(long, value_name = "NUMBER")]
+    pub personal_aliases: Option<u32>,
     /// Send a copy of all mail from and to its accounts to this address, for an archive
     #[arg(long, value_name = "ADDRESS", conflicts_with = "no_journal")]
     pub journal: Option<TypedAddress>,

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
-use sterna_storage::directory::{FailureAction, GroupSenders, ListedAction, SendAs, StsMode};
+use sterna_storage::directory::{FailureAction, GroupSenders, ListedAction, MailRule, SendAs, StsMode};
 use sterna_storage::limits::NEW_DOMAIN_TRASH_DAYS;
 use sterna_storage::types::DomainName;
 
@@ -43,12 +43,14 @@ pub(super) struct DomainState {
     pub(super) own_domain_unauthenticated: Option<FailureAction>,
     pub(super) junk_score: Option<f64>,
     pub(super) listed_clients: Option<ListedAction>,
+    pub(super) rules: Vec<MailRule>,
     pub(super) mta_sts: Option<StsMode>,
     pub(super) needs_second_factor: bool,
     /// 0 in the file: never.
     #[serde(deserialize_with = "zero_is_never")]
     pub(super) trash_days: Option<u32>,
     pub(super) journal: Option<TypedAddress>,
+    pub(super) personal_aliases: u32,
     pub(super) relay_to: Option<RelayTarget>,
     pub(super) any_recipient: bool,
     /// Recipients of a domain that relays its mail.
@@ -66,10 +68,12 @@ impl Default for DomainState {
             own_domain_unauthenticated: None,
             junk_score: None,
             listed_clients: None,
+            rules: Vec::new(),
             mta_sts: None,
             needs_second_factor: false,
             trash_days: Some(NEW_DOMAIN_TRASH_DAYS),
             journal: None,
+            personal_aliases: 0,
             relay_to: None,
             any_recipient: false,
             recipients: BTreeSet::new(),
@@ -113,16 +117,23 @@ impl Default for AccountState {
 }
 
 /// What an account may administer.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Role {
     pub(super) server: bool,
     pub(super) domains: BTreeSet<DomainName>,
+    pub(super) mail_access: bool,
+}
+
+impl Default for Role {
+    fn default() -> Self {
+        Self { server: false, domains: BTreeSet::new(), mail_access: true }
+    }
 }
 
 impl From<RoleView> for Role {
-    fn from(RoleView { server, domains }: RoleView) -> Self {
-        Self { server, domains: domains.into_iter().collect() }
+    fn from(RoleView { server, domains, mail_access }: RoleView) -> Self {
+        Self { server, domains: domains.into_iter().collect(), mail_access: mail_access.unwrap_or(true) }
     }
 }
 

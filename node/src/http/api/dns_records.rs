@@ -159,6 +159,8 @@ mod tests {
             needs_second_factor: false,
             trash_days: None,
             journal: None,
+            rules: Vec::new(),
+            personal_aliases: 0,
         };
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();
         let hosts = MailHosts {

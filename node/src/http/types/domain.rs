@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage::directory::{DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, StsMode};
+use sterna_storage::directory::{
+    DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, MailRule, StsMode,
+};
 use sterna_storage::types::{Address, DomainName, Timestamp};
 
 use super::nullable;
 use super::relay::RelayTarget;
 use super::text_schemas::{
-    AddressText, DomainText, FailureActionText, ListedActionText, RelayText, StsModeText,
+    AddressText, DomainText, FailureActionText, ListedActionText, RelayText, RuleText, StsModeText,
 };
 use super::typed_address::TypedAddress;
 
@@ -72,6 +74,13 @@ pub struct DomainView {
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub journal: Option<Address>,
+    /// Rules for incoming mail. The first one that matches decides.
+    #[serde(default)]
+    #[schemars(with = "Vec<RuleText>")]
+    pub rules: Vec<MailRule>,
+    /// Personal aliases that each of its accounts may create.
+    #[serde(default)]
+    pub personal_aliases: u32,
 }
 
 /// A DKIM key, without its private part.
@@ -113,6 +122,8 @@ impl From<&Arc<Domain>> for DomainView {
             needs_second_factor: domain.needs_second_factor,
             trash_days: domain.trash_days,
             journal: domain.journal.clone(),
+            rules: domain.rules.clone(),
+            personal_aliases: domain.personal_aliases,
         }
     }
 }
@@ -179,6 +190,10 @@ pub struct DomainChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ListedActionText>")]
     pub listed_clients: Option<Option<ListedAction>>,
+    /// Replaces all its rules for incoming mail.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<RuleText>>")]
+    pub rules: Option<Option<Vec<MailRule>>>,
     /// Mode of its MTA-STS policy.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<StsModeText>")]
@@ -194,6 +209,9 @@ pub struct DomainChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub journal: Option<Option<TypedAddress>>,
+    /// Personal aliases that each of its accounts may create, up to 200.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub personal_aliases: Option<u32>,
     /// The server that has its mailboxes; `null` if they are here from now on.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<RelayText>")]

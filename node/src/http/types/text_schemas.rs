@@ -45,12 +45,16 @@ texts! {
     FailureActionText { "enum": ["accept", "junk", "refuse"] }
     /// What a block list with the client's address means.
     ListedActionText { "enum": ["ignore", "score", "refuse"] }
+    /// A rule for incoming mail, such as `refuse attachment .exe`.
+    RuleText { "format": "mail-rule" }
     /// Mode of an MTA-STS policy.
     StsModeText { "enum": ["testing", "enforce"] }
     /// Permitted authors of a group.
     GroupSendersText { "enum": ["anyone", "domain", "members", "named"] }
     /// Accounts that may use a group's address as sender.
     SendAsText { "enum": ["none", "owners", "members"] }
+    /// A protocol of mail programs.
+    ProtocolText { "enum": ["imap", "pop3", "smtp", "managesieve", "jmap"] }
     /// An action on queued messages.
     QueueActionText { "enum": ["hold", "release", "retry", "cancel"] }
 }

@@ -320,6 +320,17 @@ async fn oversized_domain_or_account_is_rejected() {
     };
     let a = name("a.example");
     directory.update_domain(&a, keys(DKIM_KEYS, 100)).await.expect("fits");
+    let rules = |count: usize| {
+        move |domain: &mut Domain| {
+            let longest = format!("junk header {}", "x".repeat(crate::limits::MAIL_RULE_OCTETS - 12));
+            domain.rules = vec![longest.parse().expect("a rule"); count];
+            Ok(())
+        }
+    };
+    let full = directory.update_domain(&a, rules(crate::limits::MAIL_RULES)).await.expect("fits");
+    assert_eq!(full.rules.len(), crate::limits::MAIL_RULES);
+    let too_many = directory.update_domain(&a, rules(crate::limits::MAIL_RULES + 1)).await;
+    assert!(matches!(too_many, Err(Error::TooLarge(_))));
     let too_many = directory.update_domain(&a, keys(DKIM_KEYS + 1, 100)).await;
     assert!(matches!(too_many, Err(Error::TooLarge(_))));
     let too_long = directory.update_domain(&a, keys(1, DIRECTORY_RECORD_OCTETS)).await;

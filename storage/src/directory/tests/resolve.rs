@@ -1,7 +1,7 @@
 //! Resolution of addresses to recipients.
 
 use super::fixture::*;
-use crate::directory::{Domain, DomainRelay};
+use crate::directory::{Domain, DomainRelay, Resolution};
 use crate::{Error, limits};
 
 #[tokio::test]
@@ -270,4 +270,21 @@ async fn relaying_domain_accepts_listed_recipients_only() {
     let many = vec![address("x@a.example"); limits::RELAY_RECIPIENTS_BATCH + 1];
     let refused = directory.add_relay_recipients(&domain, &many).await;
     assert!(matches!(refused, Err(Error::TooLarge(_))), "{refused:?}");
+}
+
+#[tokio::test]
+async fn last_account_before_other_system_is_named() {
+    let directory = two_domains().await;
+    alias(&directory, "out@a.example", &["out@else.example"]).await;
+    forwarding(&directory, "last@a.example", &["out@a.example"], false).await;
+    forwarding(&directory, "first@a.example", &["last@a.example"], false).await;
+    forwarding(&directory, "keeps@a.example", &["out@else.example"], true).await;
+    forwarding(&directory, "before@a.example", &["keeps@a.example"], false).await;
+    for (to, expected) in [("out", ""), ("last", "last"), ("first", "last"), ("keeps", ""), ("before", "")] {
+        let found = directory.resolve(&address(&format!("{to}@a.example"))).await;
+        let Ok(Resolution::Deliver { external, .. }) = found else { panic!("{to}: {found:?}") };
+        assert_eq!(external.addresses, [address("out@else.example")]);
+        let named: Vec<_> = external.accounts.iter().map(|account| account.address.local_part()).collect();
+        assert_eq!(named.join(" "), expected, "{to}");
+    }
 }

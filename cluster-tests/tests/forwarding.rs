@@ -1,0 +1,146 @@
+//! What the checks on arrival mean for mail that aliases, accounts, scripts and groups send on to another server.
+
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
+use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::smtp_sink::Sink;
+
+use crate::support::mail;
+
+/// Fails DMARC here.
+const FORGED: &str = "x@bank.test";
+/// Passes DMARC by SPF alone, and asks to reject what fails.
+const STRICT: &str = "x@strict.test";
+/// Has no records.
+const PLAIN: &str = "x@plain.test";
+
+/// A server with these addresses, and the server of `far.test`:
+///
+/// - `ann` only forwards, by her settings
+/// - `bob` only forwards, by his script
+/// - `eve` has the script `redirect; keep`
+/// - the alias `away` only leads there.
+struct Forwarder {
+    server: TestServer,
+    sink: Sink,
+    _names: NameServer,
+}
+
+impl Forwarder {
+    fn start(policy: &str) -> Self {
+        let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+        // A report to the forged sender would arrive there too.
+        for domain in ["far.test", "bank.test"] {
+            names.add_address(domain, remote);
+        }
+        for (domain, spf) in [("bank.test", "v=spf1 -all"), ("strict.test", "v=spf1 ip4:127.0.0.1 -all")] {
+            names.add_text(domain, spf);
+            names.add_text(&format!("_dmarc.{domain}"), "v=DMARC1; p=reject");
+        }
+        let settings = format!("[policy]\nunchecked_networks = []\n{policy}");
+        let (name_server, outbound_port) = (Some(names.address()), Some(port));
+        let options = Options { name_server, outbound_port, settings, ..Options::default() };
+        let server = TestServer::start_with(&["ann", "bob", "eve"], &options);
+        server.cli(&["account", "set", &address("ann"), "--forward", "ann@far.test", "--no-copy"]);
+        server.cli(&["alias", "add", &address("away"), "away@far.test"]);
+        for (account, rest) in [("bob", ""), ("eve", "keep;")] {
+            let file = tempfile::NamedTempFile::new().expect("a file");
+            std::fs::write(&file, format!("redirect \"{account}@far.test\"; {rest}")).expect("written");
+            let path = file.path().to_str().expect("a path");
+            server.cli(&["sieve", "put", &address(account), "main", path, "--activate"]);
+        }
+        Self { server, sink: Sink::accepting(remote, port), _names: names }
+    }
+
+    /// Sends a message to one address, and returns the last word of the reply: its id.
+    fn send(&self, sender: &str, to: &str, reply: &str) -> String {
+        let mut wire = mail::greet(&self.server);
+        wire.ask(&format!("MAIL FROM:<{sender}>"), "250");
+        wire.ask(&format!("RCPT TO:<{}>", address(to)), "250");
+        wire.ask("DATA", "354");
+        let author = if sender.is_empty() { FORGED } else { sender };
+        wire.send(format!("From: {author}\r\nSubject: for {to}\r\n\r\nHello.\r\n.\r\n").as_bytes());
+        let line = wire.line().expect("a reply");
+        assert!(line.starts_with(reply), "{line}");
+        line.rsplit(' ').next().expect("a word").to_owned()
+    }
+
+    /// Waits until all that is left in the queue is on hold, and returns its ids.
+    fn held(&self) -> Vec<String> {
+        wait_for("the queue to come to rest", || {
+            let listed = self.server.cli(&["queue", "list", "--json"]).stdout;
+            let is_waiting = ["\"state\": \"waiting\"", "\"state\": \"active\""]
+                .iter()
+                .any(|state| listed.contains(state));
+            (!is_waiting).then(|| mail::queue(&self.server))
+        })
+    }
+
+    /// Returns the number of messages in INBOX and in Junk.
+    fn counts(&self, account: &str) -> [usize; 2] {
+        let mut wire = mail::log_in(&self.server, account);
+        ["INBOX", "Junk"].map(|mailbox| {
+            let lines = mail::command(&mut wire, &format!("EXAMINE {mailbox}"));
+            let count =
+                lines.iter().find_map(|line| line.strip_prefix("* ")?.strip_suffix(" EXISTS")?.parse().ok());
+            count.expect("EXISTS")
+        })
+    }
+
+    fn assert_traced(&self, id: &str, step: &str) {
+        wait_for(step, || {
+            let shown = self.server.cli(&["trace", "--since", "1h", "--json"]).stdout;
+            let messages: serde_json::Value = serde_json::from_str(&shown).expect("JSON");
+            let mut messages = messages.as_array()?.iter().filter(|message| message["id"] == id);
+            messages.any(|message| message["steps"].to_string().contains(step)).then_some(())
+        });
+    }
+}
+
+#[test]
+fn junk_is_never_forwarded() {
+    let forwarder = Forwarder::start("");
+    let Forwarder { server, sink, .. } = &forwarder;
+    server.cli(&["alias", "add", &address("both"), &address("ann"), "both@far.test"]);
+    for (group, members) in
+        [("team", format!("{},team@far.test", address("ann"))), ("club", "club@far.test".into())]
+    {
+        server.cli(&["group", "add", &address(group), "--owner", &address("bob"), "--member", &members]);
+    }
+    let ids = ["ann", "bob", "eve", "both", "team"].map(|to| forwarder.send(FORGED, to, "250"));
+    assert!(forwarder.held().is_empty());
+    assert_eq!(sink.messages(), [""; 0]);
+    assert_eq!(["ann", "bob", "eve"].map(|account| forwarder.counts(account)), [[0, 3], [0, 1], [0, 1]]);
+    ids.iter().for_each(|id| forwarder.assert_traced(id, "not_forwarded"));
+
+    // Without a mailbox it waits for an administrator, also if its sender could get no report.
+    let id = forwarder.send(FORGED, "away", "250");
+    forwarder.send("", "away", "250");
+    forwarder.send(FORGED, "club", "250");
+    assert_eq!(forwarder.held().len(), 3);
+    assert_eq!(sink.messages(), [""; 0]);
+    let shown = server.cli(&["queue", "show", &id]).stdout;
+    assert!(shown.contains("junk is not forwarded"), "{shown}");
+    server.cli(&["queue", "release", &id]);
+    let sent = sink.wait_for(1).remove(0);
+    assert!(sent.contains("away@far.test") && sent.contains("SRS0="), "{sent}");
+}
+
+#[test]
+fn copy_stays_where_dmarc_fails_elsewhere() {
+    let forwarder = Forwarder::start("junk_without_mailbox = \"refuse\"\n");
+    let counts = || ["ann", "bob", "eve"].map(|account| forwarder.counts(account));
+    let send_to_all = |sender| {
+        let ids = ["ann", "bob", "eve", "away"].map(|to| forwarder.send(sender, to, "250"));
+        assert!(forwarder.held().is_empty());
+        ids
+    };
+    send_to_all(PLAIN);
+    assert_eq!((forwarder.sink.wait_for(4).len(), counts()), (4, [[0, 0], [0, 0], [1, 0]]));
+    let ids = send_to_all(STRICT);
+    assert_eq!((forwarder.sink.wait_for(8).len(), counts()), (8, [[1, 0], [1, 0], [2, 0]]));
+    ids[..2].iter().for_each(|id| forwarder.assert_traced(id, "copy_kept"));
+
+    forwarder.send(FORGED, "away", "550 5.7.1 Message refused by policy (dmarc-fail)");
+    forwarder.send(FORGED, "ann", "250");
+}

@@ -1,0 +1,98 @@
+//! Restricts forwarding to other systems by the result of the checks: junk never leaves, and mail that the next server
+//! may refuse for DMARC leaves a copy.
+
+use std::collections::HashSet;
+
+use sterna_storage::types::QueueId;
+
+use super::envelope::{DeliveryTarget, Envelope};
+use super::expand::ResolvedRecipient;
+use super::failure::RecipientFailure;
+use crate::limits::TRACE_RECIPIENTS;
+use crate::smtp::codec::SmtpAddress;
+use crate::trace::Trace;
+use crate::trace::steps::{self, StepBuilder};
+
+/// Reason in the queue for a recipient that is put on hold.
+const JUNK_HELD: &str = "junk is not forwarded, and the address has no mailbox here";
+
+/// Why a message is not simply forwarded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Restriction {
+    /// It is junk: other servers would take this one for its source.
+    Junk,
+    /// DMARC fails at the next server.
+    FailsDmarc,
+}
+
+/// What restrictions have changed for one queue entry.
+#[derive(Debug, Default)]
+pub struct RestrictedForwards {
+    /// Recipients of junk that no mailbox here takes in their place.
+    held: HashSet<SmtpAddress>,
+    steps: Vec<StepBuilder>,
+}
+
+impl RestrictedForwards {
+    /// Restricts the destinations of `address`: its own resolution, or those of a group's members. Accounts that only
+    /// forward get a copy. For junk, addresses at other systems are removed if another destination is left.
+    pub fn restrict(
+        &mut self,
+        address: &SmtpAddress,
+        destinations: &mut [ResolvedRecipient],
+        restriction: Restriction,
+    ) {
+        for one in destinations.iter_mut() {
+            let forwarders = std::mem::take(&mut one.external.accounts);
+            if restriction == Restriction::FailsDmarc {
+                self.steps.extend(forwarders.iter().map(|account| copy_kept(account.address.to_string())));
+            }
+            one.accounts.extend(forwarders);
+        }
+        let external = || destinations.iter().flat_map(|one| &one.external.addresses);
+        if restriction != Restriction::Junk || external().next().is_none() {
+            return;
+        }
+        self.steps.push(not_forwarded(address, external().map(ToString::to_string)));
+        let external: HashSet<SmtpAddress> = external().map(SmtpAddress::from).collect();
+        if destinations.iter().all(ResolvedRecipient::has_no_mailbox) {
+            return self.held.extend(external);
+        }
+        for one in destinations {
+            one.remote_addresses.retain(|address| !external.contains(address));
+        }
+    }
+
+    /// Fails the recipients of junk that were not removed, without a report: its sender may be forged. The worker then
+    /// puts the entry on hold, and forwards the message if an administrator releases it.
+    pub fn hold(&self, envelope: &mut Envelope) {
+        for at in 0..envelope.recipients.len() {
+            let recipient = &envelope.recipients[at];
+            if recipient.target == DeliveryTarget::Remote && self.held.contains(&recipient.address) {
+                let (failure, now) =
+                    (RecipientFailure::permanent("5.7.1", JUNK_HELD, None), recipient.next_attempt);
+                envelope.record_failure(at, failure, now);
+                // Also where no report is due: the entry must not end.
+                envelope.recipients[at].reported = false;
+                envelope.was_held = true;
+            }
+        }
+    }
+
+    /// Adds the changes to the trace of a message.
+    pub fn record(self, trace: &Trace, id: QueueId) {
+        self.steps.into_iter().take(TRACE_RECIPIENTS).for_each(|step| trace.record(step.of(id)));
+    }
+}
+
+/// Returns the step for junk that `address` does not send on to `targets`.
+pub fn not_forwarded(address: &SmtpAddress, targets: impl Iterator<Item = String>) -> StepBuilder {
+    let step = steps::step("not_forwarded").with("recipient", address.to_string());
+    let targets: Vec<String> = targets.take(TRACE_RECIPIENTS).collect();
+    step.with("to", targets.join(", ")).with("reason", "judged as junk")
+}
+
+/// Returns the step for an account that keeps a message although it only forwards.
+pub fn copy_kept(account: String) -> StepBuilder {
+    steps::step("copy_kept").with("account", account).with("reason", "DMARC fails at the next server")
+}

@@ -1,0 +1,91 @@
+//! Counts for limits that apply to all nodes together. Each node counts in memory and adds its changes to the store at
+//! intervals, so that no client waits for a commit.
+
+use std::hash::Hash;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use moka::sync::Cache;
+use sterna_storage::counters::SharedCounters;
+use sterna_storage::types::OperationId;
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+
+/// Counts by key, for at most [`limits::COUNTED_KEYS`] keys. Clones share the counts.
+#[derive(Clone)]
+pub(super) struct SharedCounts<K> {
+    counts: Cache<K, Arc<Count>>,
+    /// Returns the id of a key in the store.
+    stored_id: fn(&K) -> OperationId,
+}
+
+/// The count of one key.
+#[derive(Default)]
+pub(super) struct Count {
+    /// On all nodes, as last read.
+    total: AtomicI64,
+    /// Counted here since then.
+    added: AtomicI64,
+}
+
+impl Count {
+    pub(super) fn value(&self) -> i64 {
+        self.total.load(Ordering::Relaxed) + self.added.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn add(&self, change: i64) {
+        self.added.fetch_add(change, Ordering::Relaxed);
+    }
+}
+
+impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
+    /// Creates counts that this node forgets `life` after their first change.
+    pub(super) fn new(life: Duration, stored_id: fn(&K) -> OperationId) -> Self {
+        Self {
+            counts: Cache::builder().max_capacity(limits::COUNTED_KEYS).time_to_live(life).build(),
+            stored_id,
+        }
+    }
+
+    /// Returns the count of a key that this node has counted.
+    pub(super) fn find(&self, key: &K) -> Option<Arc<Count>> {
+        self.counts.get(key)
+    }
+
+    /// Returns the count of a key, which begins at zero.
+    pub(super) fn entry(&self, key: K) -> Arc<Count> {
+        self.counts.get_with(key, Arc::default)
+    }
+
+    /// Shares the counts with other nodes until `stop`. Without the store each node has its own.
+    pub(super) async fn share(&self, counters: &SharedCounters, stop: &CancellationToken) {
+        while stop.run_until_cancelled(tokio::time::sleep(limits::COUNTS_SHARE_INTERVAL)).await.is_some() {
+            if let Some(Err(error)) = stop.run_until_cancelled(self.share_once(counters)).await {
+                tracing::debug!(%error, "cannot share the counts of a limit, retrying");
+            }
+        }
+    }
+
+    /// Adds the changes to the store, and reads the totals of the changed keys.
+    pub(super) async fn share_once(&self, counters: &SharedCounters) -> sterna_storage::Result<()> {
+        let is_changed = |count: &Count| count.added.load(Ordering::Relaxed) != 0;
+        let changed: Vec<_> =
+            self.counts.iter().filter(|(_, count)| is_changed(count)).take(limits::COUNTS_SHARED).collect();
+        if changed.is_empty() {
+            return Ok(());
+        }
+        let change = |(key, count): &(Arc<K>, Arc<Count>)| {
+            ((self.stored_id)(key), count.added.load(Ordering::Relaxed))
+        };
+        let changes: Vec<_> = changed.iter().map(change).collect();
+        // The changes stay in the counts meanwhile: a slow commit must not lift a limit.
+        let totals = counters.add(&changes).await?;
+        for (((_, count), (_, added)), total) in changed.iter().zip(changes).zip(totals) {
+            count.add(-added);
+            count.total.store(total, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
