@@ -273,6 +273,9 @@ pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 /// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
 pub const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How long the end of a POP3 session waits for the store to unlock the maildrop, and the interval of the retries.
+pub const POP3_UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+
 // --- Backups of hMailServer ---
 
 /// Levels of elements in the XML file. Each level of folders takes two.
@@ -284,6 +287,8 @@ pub const HMAILSERVER_XML_LEVELS: usize = 256;
 pub const API_TOKEN_DEFAULT_DAYS: u32 = 90;
 /// The longest such time.
 pub const API_TOKEN_MAX_DAYS: u32 = 366;
+/// The longest time for which an app password that expires is valid, in days.
+pub const APP_PASSWORD_MAX_DAYS: u32 = 3660;
 
 // --- Deleted mail ---
 
@@ -415,7 +420,11 @@ pub const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
 pub const ADMIN_QUEUE_BATCH: usize = 1000;
 /// Such batches for one page of a list. A page without a selected message may follow.
 pub const ADMIN_QUEUE_BATCHES: usize = 20;
-/// Accounts or aliases that are read for one page of a search. A page without a match may follow.
+/// Longest name with which a personal alias begins, in octets. With its random part it fits into a local part.
+pub const PERSONAL_ALIAS_NAME_OCTETS: usize = 32;
+/// Longest life of a personal alias that expires, in days.
+pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
+/// Records of the directory that are read for one page of a search. A page without a match may follow.
 pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
 /// Accounts with their storage use read at the same time.
 pub const ADMIN_USAGE_PARALLEL: usize = 32;

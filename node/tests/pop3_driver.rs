@@ -14,6 +14,7 @@ use sterna_storage::directory::{Account, Directory, NewAccount, NewDomain};
 use sterna_storage::kv::{Database, MemoryEngine};
 use sterna_storage::limits::BODY_READ_AHEAD_OCTETS;
 use sterna_storage::mailstore::{BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
+use sterna_storage::queue::{Queue, QueueConfig};
 use sterna_storage::types::{Flags, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
 use tokio::net::TcpStream;
@@ -43,6 +44,7 @@ impl Server {
         let bodies =
             BodyStore::open(db.clone(), objects, Secret::new([7; 32]), config).await.expect("bodies");
         let store = MailStore::new(db.clone(), bodies.clone(), MailStoreConfig::default());
+        let queue = Queue::open(db.clone(), bodies.clone(), QueueConfig::default()).await.expect("a queue");
         let directory = Directory::open(db).await.expect("a directory");
         let logins = LoginConfig { hash_memory_kib: 8, hash_passes: 1, ..LoginConfig::default() };
         let authenticator = Authenticator::new(directory.clone(), &logins).expect("valid costs");
@@ -66,7 +68,7 @@ impl Server {
             authenticator,
             directory: directory.clone(),
             store: store.clone(),
-            locks: MaildropLocks::default(),
+            locks: MaildropLocks::new(store.clone(), queue.incarnation(), drain.clone()),
             budget: budget.clone(),
             drain: drain.clone(),
         };

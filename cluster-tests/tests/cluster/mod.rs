@@ -2,6 +2,7 @@
 
 mod failover;
 mod formation;
+mod maildrop_lock;
 mod membership;
 mod recovery;
 mod replica;

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use sterna_gateway::login::sasl::{Accepted, Credentials};
 use sterna_gateway::login::session_validity::{self, SessionValidity};
-use sterna_gateway::login::{Authenticator, LoginError};
+use sterna_gateway::login::{Authenticator, LoginError, Protocol};
 use sterna_gateway::metrics;
 use sterna_gateway::net::ip_network::Network;
 use sterna_gateway::net::{Connection, Drain, MemoryBudget, ServerTls};
@@ -62,7 +62,10 @@ pub struct Pop3Context {
 pub async fn serve(connection: Connection, runtime: Arc<Pop3Context>) {
     let peer = connection.peer;
     tracing::debug!(%peer, "pop3 session begins");
-    match Driver::new(connection, runtime).run().await {
+    let mut driver = Driver::new(connection, runtime);
+    let outcome = driver.run().await;
+    driver.unlock().await;
+    match outcome {
         Ok(()) => tracing::debug!(%peer, "pop3 session ends"),
         Err(error) => tracing::debug!(%peer, %error, "pop3 session failed"),
     }
@@ -87,8 +90,7 @@ struct OpenMaildrop {
     // Directory version at which the account was last checked.
     directory_version: u64,
     changes: watch::Receiver<()>,
-    // Holds the maildrop lock until the session ends.
-    _lock: MaildropLock,
+    lock: MaildropLock,
 }
 
 /// Whether to continue or close the session.
@@ -114,7 +116,7 @@ impl Driver {
         Self { connection, runtime, session, decoder, input, output, deadline, opened: None }
     }
 
-    async fn run(mut self) -> io::Result<()> {
+    async fn run(&mut self) -> io::Result<()> {
         loop {
             while let Some(line) = self.decoder.decode(&mut self.input) {
                 if self.is_revoked().await {
@@ -123,6 +125,8 @@ impl Driver {
                 let step = self.session.handle(&line, &mut self.output);
                 let flow = self.take(step).await?;
                 if flow == Flow::Close {
+                    // Before the reply to QUIT: the client may log in at another node at once.
+                    self.unlock().await;
                     return self.flush().await;
                 }
                 self.flush_if_full().await?;
@@ -134,6 +138,12 @@ impl Driver {
             if !self.receive().await? {
                 return Ok(());
             }
+        }
+    }
+
+    async fn unlock(&mut self) {
+        if let Some(lock) = self.opened.take().map(|opened| opened.lock) {
+            Box::pin(lock.release()).await;
         }
     }
 
@@ -242,8 +252,8 @@ impl Driver {
     async fn log_in(&mut self, credentials: &Credentials) -> Flow {
         let peer = self.connection.peer;
         let directory_version = self.runtime.directory.version();
-        let verified = self.runtime.authenticator.authenticate(credentials, peer.ip()).await;
-        self.runtime.authenticator.login_ended("pop3", peer.ip(), &verified);
+        let verified = self.runtime.authenticator.authenticate(credentials, peer.ip(), Protocol::Pop3).await;
+        self.runtime.authenticator.login_ended(Protocol::Pop3, peer.ip(), &verified);
         let opened = match verified {
             Ok(Accepted::Continue(next)) => {
                 self.session.login_continues(next, &mut self.output);
@@ -262,6 +272,8 @@ impl Driver {
         };
         match opened {
             Ok((opened, maildrop)) => {
+                // Never refused: the lock allows the account one connection.
+                let _ = self.connection.count_for_account(opened.account.id);
                 self.opened = Some(opened);
                 self.session.login_succeeded(maildrop, &mut self.output);
                 self.connection.set_protected(true);
@@ -281,13 +293,15 @@ impl Driver {
     ) -> Result<(OpenMaildrop, Maildrop), LoginRefusal> {
         let peer = self.connection.peer;
         let changes = self.runtime.directory.subscribe_to(account.id);
-        let lock = self.runtime.locks.acquire(account.id).ok_or(LoginRefusal::InUse)?;
-        let (inbox, maildrop) = Inbox::open(&self.runtime.store, account.id).await.map_err(|error| {
+        let unavailable = |error: Error| {
             tracing::warn!(%peer, account = %account.address, %error, "cannot open the maildrop");
             LoginRefusal::Unavailable
-        })?;
+        };
+        let lock = self.runtime.locks.acquire(account.id).await.map_err(unavailable)?;
+        let lock = lock.ok_or(LoginRefusal::InUse)?;
+        let (inbox, maildrop) = Inbox::open(&self.runtime.store, account.id).await.map_err(unavailable)?;
         tracing::info!(%peer, account = %account.address, messages = maildrop.remaining(), "pop3 login");
-        Ok((OpenMaildrop { inbox, account, directory_version, changes, _lock: lock }, maildrop))
+        Ok((OpenMaildrop { inbox, account, directory_version, changes, lock }, maildrop))
     }
 
     /// Streams a message for RETR or TOP. If reading fails midway, the connection is closed: the protocol

@@ -1,59 +1,117 @@
-//! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account. It does not block IMAP sessions
-//! and deliveries; a POP3 session sees INBOX as it was at login.
+//! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account in the whole cluster. It does not block IMAP
+//! sessions and deliveries; a POP3 session sees INBOX as it was at login.
 //!
-//! Locks are in memory, so each node of a cluster has its own (`docs/cluster.md`).
+//! A set in memory excludes the other sessions of this node, a key in the store the other nodes.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sterna_gateway::net::Drain;
+use sterna_storage::mailstore::MailStore;
+use sterna_storage::queue::Incarnation;
 use sterna_storage::types::AccountId;
+use sterna_storage::{Error, Result};
+
+use crate::limits::POP3_UNLOCK_TIMEOUT;
 
 /// Maildrop locks of a node. Cheap to clone.
-#[derive(Debug, Clone, Default)]
-pub struct MaildropLocks {
-    held: Arc<Mutex<HashSet<AccountId>>>,
+#[derive(Clone)]
+pub struct MaildropLocks(Arc<Inner>);
+
+struct Inner {
+    held: Mutex<HashSet<AccountId>>,
+    store: MailStore,
+    holder: Incarnation,
+    drain: Drain,
 }
 
-/// A held lock; released when dropped.
-#[derive(Debug)]
-pub struct MaildropLock {
-    locks: MaildropLocks,
+/// A held lock. If it is dropped without [`MaildropLock::release`], a task releases it.
+pub(super) struct MaildropLock(Option<LocalLock>);
+
+/// An account in this node's set. It outlives the stored lock, so that a late unlock never hits a newer session.
+struct LocalLock {
+    locks: Arc<Inner>,
     account: AccountId,
+    /// Whether the store may have the lock too.
+    is_stored: bool,
 }
 
 impl MaildropLocks {
+    /// Returns the locks of the process with the heartbeat `holder`.
+    pub fn new(store: MailStore, holder: Incarnation, drain: Drain) -> Self {
+        Self(Arc::new(Inner { held: Mutex::default(), store, holder, drain }))
+    }
+
     /// Acquires the lock; `None` if another session holds it.
-    pub fn acquire(&self, account: AccountId) -> Option<MaildropLock> {
-        let free = self.held.lock().insert(account);
-        free.then(|| MaildropLock { locks: self.clone(), account })
+    pub(super) async fn acquire(&self, account: AccountId) -> Result<Option<MaildropLock>> {
+        if !self.0.held.lock().insert(account) {
+            return Ok(None);
+        }
+        // Created before the commit, which may succeed even if it returns an error or is cancelled.
+        let mut lock = MaildropLock(Some(LocalLock { locks: Arc::clone(&self.0), account, is_stored: true }));
+        match self.0.store.lock_maildrop(account, self.0.holder).await {
+            Ok(true) => Ok(Some(lock)),
+            // People can read their mail while disks are full. The lock then holds on this node only.
+            Err(Error::DiskFull(_)) => {
+                lock.0.iter_mut().for_each(|local| local.is_stored = false);
+                Ok(Some(lock))
+            }
+            Ok(false) => {
+                lock.0 = None;
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 
 impl MaildropLock {
-    /// Returns the account of the locked maildrop.
-    pub fn account(&self) -> AccountId {
-        self.account
+    /// Releases the lock, so that the next login succeeds on any node. If the store fails or is slow, a task retries.
+    pub(super) async fn release(mut self) {
+        if let Some(local) = &self.0
+            && let Ok(true) = tokio::time::timeout(POP3_UNLOCK_TIMEOUT, local.unlock_in_store()).await
+        {
+            self.0 = None;
+        }
     }
 }
 
 impl Drop for MaildropLock {
     fn drop(&mut self) {
-        self.locks.held.lock().remove(&self.account);
+        let Some(local) = self.0.take() else { return };
+        let drain = local.locks.drain.clone();
+        drain.clone().spawn(async move {
+            let retries = async {
+                while !local.unlock_in_store().await {
+                    tokio::time::sleep(POP3_UNLOCK_TIMEOUT).await;
+                }
+            };
+            tokio::select! {
+                () = retries => {}
+                // The shutdown deletes the heartbeat, which ends all locks of this process.
+                () = drain.started() => {}
+            }
+        });
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl LocalLock {
+    /// Returns false if a retry is needed.
+    async fn unlock_in_store(&self) -> bool {
+        let Inner { store, holder, .. } = &*self.locks;
+        if self.is_stored
+            && let Err(error) = store.unlock_maildrop(self.account, *holder).await
+        {
+            tracing::debug!(account = self.account.0, %error, "cannot unlock the maildrop, retrying");
+            return false;
+        }
+        true
+    }
+}
 
-    #[test]
-    fn maildrop_lock_allows_one_session_per_account() {
-        let locks = MaildropLocks::default();
-        let ann = locks.acquire(AccountId(1)).expect("free");
-        assert!(locks.acquire(AccountId(1)).is_none());
-        assert!(locks.acquire(AccountId(2)).is_some(), "another account");
-        drop(ann);
-        assert!(locks.acquire(AccountId(1)).is_some(), "let go");
+impl Drop for LocalLock {
+    fn drop(&mut self) {
+        self.locks.held.lock().remove(&self.account);
     }
 }

@@ -10,7 +10,7 @@
 //! - views: current snapshots of the open mailboxes
 //! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND,
 //!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal hold,
-//!   recent logins, push subscriptions
+//!   recent logins, push subscriptions, the lock of a maildrop
 //! - the search index
 //! - deferred tasks, and recovery after data loss
 

@@ -57,7 +57,7 @@ pub struct ListedEntry {
 
 /// Random id of one run of a node. A restarted node gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Incarnation(pub(super) [u8; 16]);
+pub struct Incarnation(pub(crate) [u8; 16]);
 
 /// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
 /// nor held, and never both.

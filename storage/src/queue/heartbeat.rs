@@ -17,7 +17,7 @@ use crate::kv::{DataFormat, KeyWriter, Transaction};
 pub(super) type HeartbeatHistory = HashMap<Incarnation, LastSeen<Option<Bytes>>>;
 
 /// `N incarnation`: a heartbeat.
-pub(super) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
+pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
     KeyWriter::new(subspace::NODE).fixed(&incarnation.0).finish()
 }
 

@@ -25,7 +25,8 @@ mod wait;
 mod tests;
 
 pub use claim::Claim;
-pub use entry::{Entry, ListedEntry};
+pub use entry::{Entry, Incarnation, ListedEntry};
+pub(crate) use heartbeat::heartbeat_key;
 pub(crate) use known_ids::read_entries;
 pub use sent::SentRecipients;
 pub use store::{Counts, Queue, QueueConfig};

@@ -20,6 +20,11 @@ use crate::types::QueueId;
 use crate::{Error, Result};
 
 impl Queue {
+    /// Returns the id under which this process writes its heartbeat.
+    pub fn incarnation(&self) -> Incarnation {
+        self.inner.incarnation
+    }
+
     /// Updates this node's heartbeat and takes over claims of stopped nodes until shutdown, then releases
     /// this node's claims.
     pub fn spawn_heartbeat(&self, tasks: &TaskTracker, stop: CancellationToken) {

@@ -16,6 +16,7 @@ pub(in crate::mailstore) mod import;
 pub(in crate::mailstore) mod list_messages;
 pub(in crate::mailstore) mod logins;
 pub(in crate::mailstore) mod mailboxes;
+mod maildrop_lock;
 pub(in crate::mailstore) mod metadata;
 pub(in crate::mailstore) mod notifications;
 pub(in crate::mailstore) mod own_seen;

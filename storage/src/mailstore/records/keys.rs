@@ -62,6 +62,11 @@ pub(in crate::mailstore) fn push_subscriptions(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(7).finish()
 }
 
+/// Holds the incarnation that has locked the account's maildrop.
+pub(in crate::mailstore) fn maildrop_lock(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(8).finish()
+}
+
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {
     KeyWriter::new(subspace::DOMAIN_USAGE).u64(domain.0).u8(shard).finish()
 }

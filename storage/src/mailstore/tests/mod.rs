@@ -9,6 +9,7 @@ mod deleted;
 mod devices;
 mod import;
 mod mailboxes;
+mod maildrop_lock;
 mod metadata;
 mod model;
 mod model_run;

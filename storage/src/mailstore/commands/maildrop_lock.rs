@@ -1,0 +1,58 @@
+//! Gives one node of a cluster the maildrop of an account (RFC 1939 §4). A lock names a process, and holds as long as that
+//! has a heartbeat, like a claim in the queue. So it needs no renewal, and is void after a restore or a migration, which
+//! copy no heartbeats.
+
+use crate::Result;
+use crate::kv::Transaction;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+use crate::queue::{Incarnation, heartbeat_key};
+use crate::types::AccountId;
+
+impl MailStore {
+    /// Locks the maildrop for `holder`. Returns false if another running process has the lock; the caller excludes other
+    /// sessions of its own. A single node stores nothing. `NotFound` if the account is deleted.
+    pub async fn lock_maildrop(&self, account: AccountId, holder: Incarnation) -> Result<bool> {
+        if self.inner.config.single_node {
+            return Ok(true);
+        }
+        let lock = async |tx: &mut Transaction| {
+            read_account(tx, account).await?;
+            // A snapshot read: the next heartbeat must not cause a conflict.
+            if let Some(other) = other_holder(tx, account, holder).await?
+                && tx.get_snapshot(&heartbeat_key(other)).await?.is_some()
+            {
+                return Ok(false);
+            }
+            tx.set(keys::maildrop_lock(account), holder.0.to_vec());
+            Ok(true)
+        };
+        self.inner.db.run_idempotent(lock).await
+    }
+
+    /// Unlocks the maildrop, unless another process has the lock.
+    pub async fn unlock_maildrop(&self, account: AccountId, holder: Incarnation) -> Result<()> {
+        if self.inner.config.single_node {
+            return Ok(());
+        }
+        let unlock = async |tx: &mut Transaction| {
+            // Also without a lock: the write conflicts with a commit of the lock that is still under way.
+            if other_holder(tx, account, holder).await?.is_none() {
+                tx.clear(keys::maildrop_lock(account));
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(unlock).await
+    }
+}
+
+async fn other_holder(
+    tx: &mut Transaction,
+    account: AccountId,
+    own: Incarnation,
+) -> Result<Option<Incarnation>> {
+    let value = tx.get(&keys::maildrop_lock(account)).await?;
+    let holder = value.and_then(|value| value.first_chunk().copied()).map(Incarnation);
+    Ok(holder.filter(|holder| *holder != own))
+}
