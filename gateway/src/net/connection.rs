@@ -10,6 +10,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use sterna_storage::types::AccountId;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
@@ -86,6 +87,18 @@ impl Connection {
     /// Sets whether the connection is in use: only idle ones close for others.
     pub fn set_protected(&self, is_protected: bool) {
         self.eviction().into_iter().for_each(|eviction| eviction.set_protected(is_protected));
+    }
+
+    /// Counts the connection for the account that has logged in, instead of its source. Returns false if the account has
+    /// too many connections: then the login must be refused.
+    #[must_use]
+    pub fn count_for_account(&self, account: AccountId) -> bool {
+        self.permit.as_ref().is_none_or(|permit| permit.count_for_account(account))
+    }
+
+    /// Counts the connection for its source again, after the end of a login.
+    pub fn count_for_source(&self) {
+        self.permit.iter().for_each(ConnectionPermit::count_for_source);
     }
 
     /// Reports the client's address to `monitor` when the client sends something.

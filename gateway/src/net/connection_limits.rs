@@ -1,19 +1,23 @@
 //! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network. Providers
 //! assign networks of different sizes to a customer, so a /64, a /56 and a /48 have a limit each.
 //!
+//! After a login a connection counts for its account instead, so that all people of an office can share an address.
+//!
 //! At the total limit a new connection replaces an idle one of the network with most connections, so that no client
 //! can close the port to others.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
+use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sterna_storage::types::AccountId;
 
 use super::eviction::Eviction;
 use super::ip_network::{Network, source_networks};
-use crate::limits::EVICTION_SEARCH_SHARE;
+use crate::limits::{ACCOUNT_CONNECTIONS, EVICTION_SEARCH_SHARE, SOURCE_RESERVE_SHARE};
 
 /// Connection limits of one listener. Cheap to clone; clones share the counts.
 #[derive(Debug, Clone)]
@@ -40,6 +44,8 @@ struct Held {
     connections: BTreeMap<u64, OpenConnection>,
     /// Connections of each source; entries at 0 are removed.
     networks: HashMap<Network, usize>,
+    /// The same for accounts. A connection counts either here or there.
+    accounts: HashMap<AccountId, usize>,
     /// Idle connections of the busiest networks at the last search, which looks at all connections. The next one to
     /// be evicted is the last.
     evictable: Vec<u64>,
@@ -50,6 +56,8 @@ struct Held {
 #[derive(Debug)]
 struct OpenConnection {
     peer: IpAddr,
+    /// The account that it counts for, instead of its source.
+    account: Option<AccountId>,
     eviction: Eviction,
 }
 
@@ -68,24 +76,38 @@ impl Held {
     }
 
     fn add(&mut self, peer: IpAddr, eviction: Eviction) -> u64 {
-        for (network, _) in source_networks(peer) {
-            *self.networks.entry(network).or_default() += 1;
-        }
         self.next += 1;
-        self.connections.insert(self.next, OpenConnection { peer, eviction });
+        self.insert(self.next, OpenConnection { peer, account: None, eviction });
         self.next
     }
 
-    /// Does nothing if the connection was evicted.
-    fn remove(&mut self, number: u64) {
-        let Some(removed) = self.connections.remove(&number) else { return };
-        for (network, _) in source_networks(removed.peer) {
-            if let Some(count) = self.networks.get_mut(&network) {
-                *count -= 1;
-                if *count == 0 {
-                    self.networks.remove(&network);
-                }
+    fn insert(&mut self, number: u64, connection: OpenConnection) {
+        if let Some(account) = connection.account {
+            *self.accounts.entry(account).or_default() += 1;
+        } else {
+            for (network, _) in source_networks(connection.peer) {
+                *self.networks.entry(network).or_default() += 1;
             }
+        }
+        self.connections.insert(number, connection);
+    }
+
+    /// Returns `None` if the connection was evicted.
+    fn remove(&mut self, number: u64) -> Option<OpenConnection> {
+        let removed = self.connections.remove(&number)?;
+        match removed.account {
+            Some(account) => decrement(&mut self.accounts, &account),
+            None => {
+                source_networks(removed.peer).for_each(|(network, _)| decrement(&mut self.networks, &network))
+            }
+        }
+        Some(removed)
+    }
+
+    /// Counts the connection for this account, or for its source.
+    fn recount(&mut self, number: u64, account: Option<AccountId>) {
+        if let Some(connection) = self.remove(number) {
+            self.insert(number, OpenConnection { account, ..connection });
         }
     }
 
@@ -152,6 +174,15 @@ impl Held {
     }
 }
 
+fn decrement<K: Eq + Hash>(counts: &mut HashMap<K, usize>, key: &K) {
+    if let Some(count) = counts.get_mut(key) {
+        *count -= 1;
+        if *count == 0 {
+            counts.remove(key);
+        }
+    }
+}
+
 impl ConnectionLimits {
     /// Allows `total` connections, at most `per_source` of them from one source.
     pub fn new(total: usize, per_source: usize) -> Self {
@@ -192,9 +223,9 @@ impl ConnectionLimits {
     }
 
     fn admit(&self, peer: IpAddr, eviction: Eviction) -> Option<ConnectionPermit> {
-        let Inner { total, per_source, shared_sources, replaces_in_source, whole, .. } = &*self.inner;
+        let Inner { total, per_source, replaces_in_source, whole, .. } = &*self.inner;
         let mut held = self.inner.held.lock();
-        if !shared_sources.iter().any(|network| network.contains(peer)) {
+        if !self.inner.is_shared(peer) {
             for (network, share) in source_networks(peer) {
                 let is_full = held.count(&network) >= per_source.saturating_mul(share);
                 if is_full && !(*replaces_in_source && held.evict_from(&network)) {
@@ -220,6 +251,10 @@ impl ConnectionLimits {
 }
 
 impl Inner {
+    fn is_shared(&self, peer: IpAddr) -> bool {
+        self.shared_sources.iter().any(|network| network.contains(peer))
+    }
+
     fn without_connections(&self) -> Self {
         Self {
             total: self.total,
@@ -236,6 +271,27 @@ impl ConnectionPermit {
     /// Returns whether and when the connection must close for another one.
     pub fn eviction(&self) -> &Eviction {
         &self.eviction
+    }
+
+    /// Counts the connection for the account instead of its source, up to [`ACCOUNT_CONNECTIONS`]. A further one stays
+    /// with its source. Returns false if it takes a place there that is reserved for other accounts: then its login must
+    /// be refused.
+    pub(super) fn count_for_account(&self, account: AccountId) -> bool {
+        let inner = &*self.permits.inner;
+        let mut held = inner.held.lock();
+        if held.accounts.get(&account).is_none_or(|count| *count < ACCOUNT_CONNECTIONS) {
+            held.recount(self.number, Some(account));
+            return true;
+        }
+        let Some(peer) = held.connections.get(&self.number).map(|one| one.peer) else { return false };
+        let usable = inner.per_source - inner.per_source.div_ceil(SOURCE_RESERVE_SHARE);
+        let has_room = |(network, share)| held.count(&network) <= usable.saturating_mul(share);
+        inner.is_shared(peer) || source_networks(peer).all(has_room)
+    }
+
+    /// Counts the connection for its source again.
+    pub(super) fn count_for_source(&self) {
+        self.permits.inner.held.lock().recount(self.number, None);
     }
 }
 
@@ -306,6 +362,24 @@ mod tests {
         let _other = permits.acquire(ip("198.51.100.1")).expect("free");
         assert!(permits.acquire(ip("192.0.2.1")).is_none(), "total, and no other network has more");
         assert_eq!(whole.open_connections(), 4);
+    }
+
+    #[test]
+    fn login_moves_connection_from_source_to_account() {
+        let (permits, office) = (ConnectionLimits::new(1000, 5), ip("192.0.2.1"));
+        let log_in =
+            |account| permits.acquire(office).filter(|one| one.count_for_account(AccountId(account)));
+        let many: Vec<_> = (0..50).map(|account| log_in(account).expect("counts for its account")).collect();
+        let mut of_one: Vec<_> = (0..200).map_while(|_| log_in(99)).collect();
+        assert_eq!(of_one.len(), ACCOUNT_CONNECTIONS + 4, "and four fifths of the source's places");
+        let other = log_in(1).expect("the last place is for other accounts");
+        drop(of_one.remove(0));
+        of_one.push(log_in(99).expect("given back"));
+        other.count_for_source();
+        assert!(permits.acquire(office).is_none(), "five count for the source");
+        drop((many, of_one, other));
+        let held = permits.inner.held.lock();
+        assert!(held.accounts.is_empty() && held.networks.is_empty() && held.connections.is_empty());
     }
 
     #[test]

@@ -398,6 +398,8 @@ impl ImapConnection {
             return Err(bye("Connect again: compression cannot be ended"));
         }
         self.session = Session::default();
+        self.connection.count_for_source();
+        self.connection.set_protected(false);
         self.watches = None;
         self.opened = Instant::now();
         self.finish_command(tag, Ok(StatusResponse::ok("UNAUTHENTICATE completed")))

@@ -1,7 +1,7 @@
 //! LOGIN and AUTHENTICATE (RFC 9051 §6.2.2 and §6.2.3, RFC 4959, RFC 5530).
 
-use sterna_gateway::login::LoginError;
 use sterna_gateway::login::sasl::{self, Accepted, Exchange, Step};
+use sterna_gateway::login::{LoginError, Protocol};
 use sterna_storage::types::Secret;
 
 use super::connection::{CloseReason, ImapConnection, bye};
@@ -19,7 +19,11 @@ impl ImapConnection {
             return self.finish_command(tag, Ok(privacy_required()));
         }
         self.directory_version = self.context.directory.version();
-        let verified = self.context.authenticator.verify(login, password, self.connection.peer.ip()).await;
+        let verified = self
+            .context
+            .authenticator
+            .verify(login, password, self.connection.peer.ip(), Protocol::Imap)
+            .await;
         self.verified(
             tag,
             login,
@@ -57,7 +61,7 @@ impl ImapConnection {
                 Step::Credentials(credentials) => credentials,
             };
             let peer = self.connection.peer.ip();
-            match self.context.authenticator.authenticate(&credentials, peer).await {
+            match self.context.authenticator.authenticate(&credentials, peer, Protocol::Imap).await {
                 Ok(Accepted::Continue(next)) => {
                     exchange = next.exchange;
                     step = self.response(&mut exchange, &next.text).await?;
@@ -86,10 +90,20 @@ impl ImapConnection {
         login: &str,
         verified: Result<Accepted, LoginError>,
     ) -> Result<(), CloseReason> {
-        self.context.authenticator.login_ended("imap", self.connection.peer.ip(), &verified);
+        self.context.authenticator.login_ended(Protocol::Imap, self.connection.peer.ip(), &verified);
         let error = match verified {
             Ok(Accepted::Continue(_)) => return Ok(()),
             Ok(Accepted::Account(account, _)) => {
+                if !self.connection.count_for_account(account.id) {
+                    let peer = self.connection.peer;
+                    tracing::info!(%peer, account = %account.address, "IMAP login refused, too many connections");
+                    self.finish_command(
+                        tag,
+                        Ok(StatusResponse::no("LIMIT", "The account has too many connections")),
+                    )?;
+                    // Otherwise the connection would keep the place that is reserved for other accounts.
+                    return Err(bye("Too many connections"));
+                }
                 tracing::info!(peer = %self.connection.peer, account = %account.address, "IMAP login");
                 self.session.account = Some(account);
                 self.connection.set_protected(true);
