@@ -268,3 +268,17 @@ async fn overlong_annotation_is_rejected() {
         assert_eq!(client.line().await, Some(expected));
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn set_of_ten_thousand_items_is_accepted() {
+    let node = Node::start(&Setting::default()).await;
+    for _ in 0..3 {
+        node.file("INBOX", Flags::default(), b"Subject: x\r\n\r\n".to_vec()).await;
+    }
+    let mut client = selected(&node).await;
+    let odd: Vec<String> = (0..10_000).rev().map(|number| (2 * number + 1).to_string()).collect();
+    client.send(format!("a UID FETCH {} UID\r\n", odd.join(",")).as_bytes()).await;
+    for expected in ["* 1 FETCH (UID 1)", "* 3 FETCH (UID 3)", "a OK FETCH completed"] {
+        assert_eq!(client.line().await.as_deref(), Some(expected));
+    }
+}

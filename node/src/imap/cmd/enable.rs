@@ -26,6 +26,10 @@ pub(super) fn run(call: &mut CommandContext<'_>, names: &[String]) -> CommandRes
                 call.session.enabled.uid_only = true;
                 enabled.push("UIDONLY");
             }
+            "UTF8=ACCEPT" if !call.session.enabled.utf8 => {
+                call.session.enabled.utf8 = true;
+                enabled.push("UTF8=ACCEPT");
+            }
             _ => {}
         }
     }

@@ -1,4 +1,4 @@
-//! The threading algorithms of RFC 5256, on numbers only. Nothing here is recursive: a thread can be as deep as
+//! The threading algorithms of RFC 5256 and REFS, on numbers only. Nothing here is recursive: a thread can be as deep as
 //! the mailbox is long.
 
 use std::collections::HashMap;
@@ -39,8 +39,39 @@ impl ThreadTree {
                 builder.prune();
                 builder.merge_subjects();
             }
+            ThreadAlgorithm::Refs => {
+                builder.link_by_references();
+                builder.prune();
+            }
         }
-        builder.finish()
+        let mut tree = builder.finish();
+        if algorithm == ThreadAlgorithm::Refs {
+            tree.sort_by_newest(&builder.messages);
+        }
+        tree
+    }
+
+    /// REFS: sorts the threads by the message of each that has arrived last.
+    fn sort_by_newest(&mut self, messages: &[ThreadMessage]) {
+        let (mut threads, mut to_visit) = (Vec::new(), Vec::new());
+        while self.root != NONE {
+            let thread = self.root;
+            self.root = std::mem::replace(&mut self.next_sibling[thread as usize], NONE);
+            let mut newest = (i64::MIN, 0);
+            to_visit.push(thread);
+            while let Some(node) = to_visit.pop() {
+                if let Some(message) = messages.get(node as usize) {
+                    newest = newest.max((message.arrived, node));
+                }
+                let next = [self.first_child[node as usize], self.next_sibling[node as usize]];
+                to_visit.extend(next.into_iter().filter(|node| *node != NONE));
+            }
+            threads.push((newest, thread));
+        }
+        threads.sort_unstable();
+        for (_, thread) in threads.into_iter().rev() {
+            self.next_sibling[thread as usize] = std::mem::replace(&mut self.root, thread);
+        }
     }
 }
 
@@ -247,7 +278,7 @@ impl Builder {
     }
 
     /// REFERENCES, step 6: sorts siblings by sent date.
-    fn finish(mut self) -> ThreadTree {
+    fn finish(&mut self) -> ThreadTree {
         let nodes = self.parents.len();
         for message in 0..self.count() {
             let parent = self.parents[message as usize];

@@ -1,7 +1,7 @@
 //! Parses the arguments of APPEND and REPLACE before each message literal (RFC 9051 §9 `append`, RFC 3502, RFC 4469,
-//! RFC 8508), so that the messages can be streamed instead of buffered with the command.
+//! RFC 6855, RFC 8508), so that the messages can be streamed instead of buffered with the command.
 
-use super::command::{AppendArguments, AppendOptions, Replaced};
+use super::command::{AppendArguments, AppendOptions, LiteralForm, Replaced};
 use super::cursor::{Cursor, Parse, SyntaxError};
 use crate::limits;
 
@@ -46,8 +46,11 @@ impl Cursor<'_> {
         }
         let mut is_complete = false;
         if self.take_word("CATENATE (") {
-            let (urls, is_closed) = self.message_parts()?;
-            (options.urls, is_complete) = (Some(urls), is_closed);
+            let (urls, text) = self.message_parts()?;
+            (options.urls, is_complete) = (Some(urls), text.is_none());
+            options.literal_form = text.unwrap_or_default();
+        } else if self.take_word("UTF8 (") {
+            options.literal_form = LiteralForm::Utf8;
         }
         match self.is_at_end() && is_complete != has_literal {
             true => Ok(options),
@@ -55,13 +58,16 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses parts of a message up to a text, which is a literal, or to the end of the list. Returns the URLs, and whether
-    /// the list is complete.
-    fn message_parts(&mut self) -> Parse<(Vec<String>, bool)> {
+    /// Parses parts of a message up to a text, which is a literal, or to the end of the list. Returns the URLs, and the form
+    /// of the text; `None` if the list is complete.
+    fn message_parts(&mut self) -> Parse<(Vec<String>, Option<LiteralForm>)> {
         let mut urls = Vec::new();
         loop {
             if self.take_word("TEXT ") {
-                return Ok((urls, false));
+                return Ok((urls, Some(LiteralForm::Plain)));
+            }
+            if self.take_word("UTF8 (") {
+                return Ok((urls, Some(LiteralForm::Utf8)));
             }
             self.expect_word("URL ", "TEXT or URL expected")?;
             if self.is_at_end() {
@@ -72,18 +78,31 @@ impl Cursor<'_> {
             }
             urls.push(self.text()?);
             if self.take(b')') {
-                return Ok((urls, true));
+                return Ok((urls, None));
             }
             self.space()?;
         }
     }
+
+    /// Parses what belongs to a literal after its octets.
+    fn literal_end(&mut self, form: LiteralForm) -> Parse<()> {
+        match form {
+            LiteralForm::Plain => Ok(()),
+            LiteralForm::Utf8 => self.expect(b')', "UTF8 takes one literal in parentheses"),
+        }
+    }
 }
 
-/// Parses the text between two message literals of an APPEND (RFC 3502): `line` without the second literal.
-pub fn next_message(line: &[u8], has_literal: bool) -> Parse<AppendOptions> {
+/// Parses the text after a message literal of this form: `line` without the next literal. Returns the options of the next
+/// message (RFC 3502); `None` at the end of the command.
+pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<Option<AppendOptions>> {
     let mut cursor = Cursor::new(line);
+    cursor.literal_end(form)?;
+    if cursor.is_at_end() && !has_literal {
+        return Ok(None);
+    }
     cursor.space()?;
-    cursor.append_options(has_literal)
+    cursor.append_options(has_literal).map(Some)
 }
 
 /// What follows a text within a message of several parts.
@@ -99,27 +118,28 @@ pub struct NextParts {
 #[derive(Debug)]
 pub enum PartsEnd {
     /// Another text, which is a literal.
-    Text,
+    Text(LiteralForm),
     /// Another message.
     Message(AppendOptions),
     /// The end of the command.
     Command,
 }
 
-/// Parses the text after a text of a message that consists of parts: `line` without the next literal.
-pub fn next_parts(line: &[u8], has_literal: bool) -> Parse<NextParts> {
+/// Parses what follows a text of this form in a message that consists of parts: `line` without the next literal.
+pub fn next_parts(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<NextParts> {
     let mut cursor = Cursor::new(line);
-    let (urls, is_closed) = match cursor.take(b')') {
-        true => (Vec::new(), true),
+    cursor.literal_end(form)?;
+    let (urls, text) = match cursor.take(b')') {
+        true => (Vec::new(), None),
         false => {
             cursor.space()?;
             cursor.message_parts()?
         }
     };
-    let end = match (is_closed, cursor.is_at_end()) {
-        (false, true) if has_literal => PartsEnd::Text,
-        (true, true) if !has_literal => PartsEnd::Command,
-        (true, false) => {
+    let end = match (text, cursor.is_at_end()) {
+        (Some(form), true) if has_literal => PartsEnd::Text(form),
+        (None, true) if !has_literal => PartsEnd::Command,
+        (None, false) => {
             cursor.space()?;
             PartsEnd::Message(cursor.append_options(has_literal)?)
         }

@@ -279,6 +279,18 @@ pub struct AppendOptions {
     /// `CATENATE` (RFC 4469): the message consists of parts. These URLs precede the first text, which is a literal, or are
     /// all of it.
     pub urls: Option<Vec<String>>,
+    /// How the literal that follows is written.
+    pub literal_form: LiteralForm,
+}
+
+/// How the literal of a message, or of a part of it, is written.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum LiteralForm {
+    /// By itself.
+    #[default]
+    Plain,
+    /// Within `UTF8 (` and `)` (RFC 6855 §4).
+    Utf8,
 }
 
 /// `NOTIFY SET`.

@@ -61,6 +61,9 @@ pub enum ThreadAlgorithm {
     OrderedSubject,
     /// Threads are linked by message identifiers, then merged by subject.
     References,
+    /// Threads are linked by message identifiers only, and sorted by their newest internal date
+    /// (draft-ietf-morg-inthread §4).
+    Refs,
 }
 
 impl Cursor<'_> {
@@ -109,6 +112,7 @@ impl Cursor<'_> {
         let algorithm = match self.word()?.as_str() {
             "ORDEREDSUBJECT" => ThreadAlgorithm::OrderedSubject,
             "REFERENCES" => ThreadAlgorithm::References,
+            "REFS" => ThreadAlgorithm::Refs,
             _ => return Err(SyntaxError("unknown threading algorithm")),
         };
         self.space()?;

@@ -126,6 +126,8 @@ pub(in crate::imap) struct ThreadMessage {
     pub(in crate::imap) uid: Uid,
     /// Sent date in milliseconds.
     pub(in crate::imap) sent: i64,
+    /// Internal date in milliseconds.
+    pub(in crate::imap) arrived: i64,
     /// Hash of the base subject; `None` if that is empty.
     pub(in crate::imap) subject: Option<u64>,
     /// Whether the subject is that of a reply or a forwarded message.
@@ -137,7 +139,10 @@ pub(in crate::imap) struct ThreadMessage {
 }
 
 impl ThreadMessage {
-    /// Writes sent date, `is_reply`, then the hashes of subject, identifier and references; 0 for none.
+    /// Octets of a value before its hashes.
+    const HEAD_OCTETS: usize = 17;
+
+    /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references; 0 for none.
     fn encode(from: ValueSource<'_>, out: &mut Vec<u8>) {
         let envelope = from.summary.map(|summary| &summary.envelope);
         let subject = envelope.and_then(|envelope| envelope.subject.as_deref());
@@ -145,6 +150,7 @@ impl ThreadMessage {
         let id = envelope.and_then(|envelope| envelope.message_id.as_deref());
         let id = id.and_then(|value| references::message_ids(value).next()).unwrap_or_default();
         push_number(out, sent_date(from.record, from.summary));
+        push_number(out, from.record.internal_date.as_millis());
         out.push(u8::from(subject.is_reply));
         let references = from.references.split(' ').filter(|id| !id.is_empty());
         for text in [&*unicode_casemap(&subject.text), &*id].into_iter().chain(references) {
@@ -155,19 +161,21 @@ impl ThreadMessage {
 
     /// Returns the number of references in a value of [`ColumnKind::Thread`].
     pub(in crate::imap) fn references_in(value: &[u8]) -> usize {
-        value[9..].len() / size_of::<u64>() - 2
+        value[Self::HEAD_OCTETS..].len() / size_of::<u64>() - 2
     }
 
     /// Reads a value of [`ColumnKind::Thread`].
     pub(in crate::imap) fn decode(uid: Uid, value: &[u8]) -> Self {
-        let mut hashes = value[9..].as_chunks().0.iter().map(|hash| u64::from_le_bytes(*hash));
+        let mut hashes =
+            value[Self::HEAD_OCTETS..].as_chunks().0.iter().map(|hash| u64::from_le_bytes(*hash));
         let mut optional = || hashes.next().filter(|hash| *hash != 0);
         let (subject, id) = (optional(), optional());
         Self {
             uid,
             sent: number_of(value),
+            arrived: number_of(&value[8..]),
             subject,
-            is_reply: value[8] != 0,
+            is_reply: value[16] != 0,
             id,
             references: hashes.collect(),
         }

@@ -12,7 +12,7 @@ use tracing::Instrument;
 use super::connection::{CloseReason, ImapConnection, bye};
 use crate::imap::cmd::{self, AppendTarget};
 use crate::imap::codec::append::next_message;
-use crate::imap::codec::command::{AppendArguments, AppendOptions};
+use crate::imap::codec::command::{AppendArguments, AppendOptions, LiteralForm};
 use crate::imap::codec::frame::{LiteralHead, literal_opening};
 use crate::imap::response::{CommandError, Condition, StatusResponse};
 use crate::imap::session::State;
@@ -57,9 +57,10 @@ impl ImapConnection {
                 }
                 Err(error) => return self.finish_command(tag, Err(error)),
             };
+            let form = options.literal_form;
             let (received, composed_next) = match (options.urls.take(), literal) {
                 (None, Some(literal)) => (self.receive_whole(literal).await?, None),
-                (urls, literal) => match self.compose(tag, urls.unwrap_or_default(), literal).await? {
+                (urls, literal) => match self.compose(tag, urls.unwrap_or_default(), literal, form).await? {
                     Ok((message, reservation, next)) => (Ok((message, reservation)), Some(next)),
                     Err(error) => return self.finish_command(tag, Err(error)),
                 },
@@ -87,7 +88,7 @@ impl ImapConnection {
             held.push(reservation);
             let next = match composed_next {
                 Some(next) => self.check_next(next, &head, messages.len()).await?,
-                None => self.next_message(&head, messages.len()).await?,
+                None => self.next_message(&head, messages.len(), form).await?,
             };
             match next {
                 Next::End => {
@@ -130,17 +131,20 @@ impl ImapConnection {
     }
 
     /// Reads on after a message: to the end of the command, or to the next message.
-    async fn next_message(&mut self, head: &AppendArguments, count: usize) -> Result<Next, CloseReason> {
+    async fn next_message(
+        &mut self,
+        head: &AppendArguments,
+        count: usize,
+        form: LiteralForm,
+    ) -> Result<Next, CloseReason> {
         let line = self.line().await?;
-        if line.is_empty() {
-            return Ok(Next::End);
-        }
         let (before, literal) = match literal_opening(&line) {
             Some((start, literal)) => (&line[..start], Some(literal)),
             None => (&line[..], None),
         };
-        match next_message(before, literal.is_some()) {
-            Ok(options) => self.check_next(Next::Message(options, literal), head, count).await,
+        match next_message(form, before, literal.is_some()) {
+            Ok(None) => Ok(Next::End),
+            Ok(Some(options)) => self.check_next(Next::Message(options, literal), head, count).await,
             Err(error) => {
                 self.skip_parts(literal).await?;
                 Ok(Next::Refused(StatusResponse::bad(error.0)))

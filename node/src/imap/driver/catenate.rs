@@ -7,6 +7,7 @@ use super::append::Next;
 use super::connection::{CloseReason, ImapConnection};
 use crate::imap::cmd;
 use crate::imap::codec::append::{PartsEnd, next_parts};
+use crate::imap::codec::command::LiteralForm;
 use crate::imap::codec::frame::{LiteralHead, literal_opening};
 use crate::imap::response::{CommandError, StatusResponse};
 use crate::limits;
@@ -24,6 +25,7 @@ impl ImapConnection {
         tag: &str,
         mut urls: Vec<String>,
         mut literal: Option<LiteralHead>,
+        mut form: LiteralForm,
     ) -> Result<Result<Composed, Refusal>, CloseReason> {
         let mut held = self.context.budget.empty_reservation_for(self.connection.peer.ip());
         let (mut message, mut next) = (Vec::new(), Next::End);
@@ -60,12 +62,14 @@ impl ImapConnection {
             let opening = literal_opening(&line);
             let before = opening.map_or(&line[..], |(start, _)| &line[..start]);
             literal = opening.map(|(_, literal)| literal);
-            match next_parts(before, literal.is_some()) {
+            match next_parts(form, before, literal.is_some()) {
                 Ok(parts) => {
                     urls = parts.urls;
-                    if let PartsEnd::Message(options) = parts.end {
+                    match parts.end {
+                        PartsEnd::Text(next_form) => form = next_form,
                         // The literal belongs to the next message.
-                        next = Next::Message(options, literal.take());
+                        PartsEnd::Message(options) => next = Next::Message(options, literal.take()),
+                        PartsEnd::Command => {}
                     }
                 }
                 Err(error) => {

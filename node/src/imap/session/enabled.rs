@@ -13,11 +13,13 @@ pub struct Enabled {
     pub qresync: bool,
     /// `ENABLE UIDONLY` (RFC 9586): no sequence numbers in either direction.
     pub uid_only: bool,
+    /// `ENABLE UTF8=ACCEPT` (RFC 6855): UTF-8 names.
+    pub utf8: bool,
 }
 
 impl Enabled {
     /// Returns the encoding of mailbox names.
     pub fn names(self) -> NameEncoding {
-        if self.rev2 { NameEncoding::Utf8 } else { NameEncoding::ModifiedUtf7 }
+        if self.rev2 || self.utf8 { NameEncoding::Utf8 } else { NameEncoding::ModifiedUtf7 }
     }
 }

@@ -9,7 +9,7 @@ use super::*;
 
 fn numbered_message(position: usize, sent: i64, id: Option<u64>, references: &[u64]) -> ThreadMessage {
     let uid = Uid::new(position as u32 + 1).expect("not 0");
-    ThreadMessage { uid, sent, subject: None, is_reply: false, id, references: references.into() }
+    ThreadMessage { uid, sent, arrived: 0, subject: None, is_reply: false, id, references: references.into() }
 }
 
 fn written(messages: Vec<ThreadMessage>, algorithm: ThreadAlgorithm) -> String {
@@ -222,7 +222,8 @@ fn long_chains_are_threaded_quickly() {
     let forward = |at: usize| numbered_message(at, 0, Some(at as u64), &[at.wrapping_sub(1) as u64]);
     let backward = |at: usize| numbered_message(at, 0, Some(at as u64), &[at as u64 + 1]);
     for messages in [(0..MESSAGES).map(forward).collect::<Vec<_>>(), (0..MESSAGES).map(backward).collect()] {
-        let text = written(messages, ThreadAlgorithm::References);
+        let text = written(messages.clone(), ThreadAlgorithm::References);
+        assert_eq!(written(messages, ThreadAlgorithm::Refs).len(), text.len());
         assert_eq!(text.matches('(').count(), 1);
     }
 }
