@@ -37,6 +37,7 @@ pub mod s3;
 pub mod server;
 pub mod signed_dns;
 pub mod smtp_sink;
+pub mod sql_server;
 pub mod test_env;
 pub mod trace_collector;
 pub mod transcript;

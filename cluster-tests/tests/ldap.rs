@@ -4,8 +4,11 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
+/// The hash of `outer word`, as Dovecot stores it.
+pub(crate) const OUTER_HASH: &str = "{SHA512-CRYPT}$6$sterna$trv18bbzAccAEBg0/7Q9J5p2TSjUXJ0Hg069I1qe8ra/Zt207OQta3NEZAnoKykpnQQp/IAmwZ9TxrAcCHWlL1";
+
 /// Logs in by IMAP, and returns the tagged response.
-fn log_in(server: &TestServer, account: &str, password: &str) -> String {
+pub(crate) fn log_in(server: &TestServer, account: &str, password: &str) -> String {
     let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
     wire.expect("* OK");
     wire.send_line(&format!("t LOGIN {} \"{password}\"", address(account)));
@@ -39,18 +42,31 @@ fn ldap_directory_checks_passwords() {
     assert!(log_in(&server, "ann", "third word").contains("AUTHENTICATIONFAILED"));
 }
 
+/// Starts a server that searches the directory, with this further setting.
+fn start_searching(ldap: &OpenLdap, setting: &str) -> TestServer {
+    let password = ldap.authority().with_file_name("password");
+    std::fs::write(&password, READER_PASSWORD).expect("a writable folder");
+    start(&format!(
+        "servers = [\"{}\"]\nauthority = {:?}\nsearch_base = \"{BASE}\"\nsearch_filter = \"(mail={{address}})\"\n\
+         search_login = \"{READER}\"\nsearch_password_file = {password:?}\n{setting}\n",
+        ldap.url(),
+        ldap.authority()
+    ))
+}
+
+#[test]
+fn hash_in_ldap_directory_is_verified() {
+    // OpenLDAP cannot verify this kind itself, so a bind would fail.
+    let ldap = OpenLdap::start(&address("ann"), OUTER_HASH);
+    let server = start_searching(&ldap, "hash_attribute = \"userPassword\"");
+    assert!(log_in(&server, "ann", "outer word").starts_with("t OK"));
+    assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
+}
+
 #[test]
 fn ldap_user_is_found_by_search() {
     let ldap = OpenLdap::start(&address("ann"), "ldap word");
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let password = folder.path().join("password");
-    std::fs::write(&password, READER_PASSWORD).expect("a writable folder");
-    let server = start(&format!(
-        "servers = [\"{}\"]\nauthority = {:?}\nsearch_base = \"{BASE}\"\nsearch_filter = \"(mail={{address}})\"\n\
-         search_login = \"{READER}\"\nsearch_password_file = {password:?}\n",
-        ldap.url(),
-        ldap.authority()
-    ));
+    let server = start_searching(&ldap, "");
     assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"));
     assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
 }

@@ -111,12 +111,14 @@ fn todo_comments_name_their_issue() {
 
 /// Files that read the wall clock, and why. Stored data expires by the store's own clock
 /// (`docs/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 61] = [
+const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/types/time.rs", "reads it"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),
     ("storage/src/kv/clock/sync.rs", "starts the store's clock"),
     ("storage/src/directory/domain.rs", "when a domain was created, for display"),
     ("storage/src/directory/account.rs", "when an account was created, for display"),
+    ("storage/src/directory/personal_alias.rs", "converts an expiry to the store's clock"),
+    ("node/src/http/api/personal_alias.rs", "when an alias expires, for display"),
     ("storage/src/directory/group.rs", "when a group was created, for display"),
     ("storage/src/directory/group_members.rs", "when a member was added, for display"),
     ("gateway/src/queue/groups.rs", "queue ids, which contain the time"),
@@ -149,7 +151,9 @@ const WALL_CLOCK: [(&str, &str); 61] = [
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),
     ("gateway/src/login/authenticator.rs", "temporary passwords"),
-    ("gateway/src/login/app_password.rs", "when a password was used, for people"),
+    ("gateway/src/login/app_password.rs", "when a password was used, for people; passwords that expire"),
+    ("gateway/src/login/introspection.rs", "tokens that expire"),
+    ("node/src/server/cleanup.rs", "app passwords that expire"),
     ("gateway/src/login/recent_logins.rs", "when a program has logged in, for people"),
     ("gateway/src/deliver/envelope.rs", "when an attempt failed, for reports"),
     ("gateway/src/queue/attempt.rs", "when an attempt failed, for reports"),

@@ -11,7 +11,8 @@ use crate::server::PeerKind;
 pub(crate) const USAGE: &str = "\
 cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
-                  cluster config written rss crowd queue million directory (default: all but the last four)
+                  cluster config written rss
+                  attack crowd queue folder million directory (default: all but the last six)
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating (default: all three)
   --seconds S     duration of each run that is limited by time (default 4)
@@ -54,6 +55,8 @@ pub(crate) struct Sizes {
     pub(crate) spread: usize,
     /// Connections in IDLE whose memory is measured.
     pub(crate) idle: usize,
+    /// Messages in the mailbox of the group `folder`: a multiple of `small`.
+    pub(crate) folder: usize,
     /// Messages in each mailbox of the group `million`.
     pub(crate) million_each: usize,
     /// Accounts in the group `directory`.
@@ -68,6 +71,7 @@ const FULL: Sizes = Sizes {
     users: 1_000,
     spread: 200,
     idle: 2_000,
+    folder: 1_000_000,
     million_each: 1_000,
     accounts: 1_000_000,
     queued: 1_000_000,
@@ -78,13 +82,14 @@ const QUICK: Sizes = Sizes {
     users: 40,
     spread: 20,
     idle: 40,
+    folder: 1_000,
     million_each: 10,
     accounts: 1_000,
     queued: 1_000,
 };
 
 /// Groups that run only if `--rows` names them, because they take long.
-const ON_REQUEST: [&str; 4] = ["crowd", "queue", "million", "directory"];
+const ON_REQUEST: [&str; 6] = ["attack", "crowd", "queue", "folder", "million", "directory"];
 
 impl Options {
     /// Parses the program's arguments.

@@ -22,7 +22,7 @@ use crate::filters::milter::{MilterClient, MilterSession, Milters};
 use crate::limits;
 use crate::login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge};
 use crate::login::session_validity::{self, SessionValidity};
-use crate::login::{Authenticator, LoginError};
+use crate::login::{Authenticator, LoginError, Protocol};
 use crate::message::{authors, cleanup, dkim, header, line_length, offload, seven_bit};
 use crate::net::{Connection, Reservation, Stream};
 use crate::smtp::codec::parameter::MailParameters;
@@ -151,8 +151,9 @@ impl Policy for SubmissionPolicy {
         peer: &Peer,
         credentials: &Credentials,
     ) -> Result<Option<NextChallenge>, Reply> {
-        let verified = self.shared.authenticator.authenticate(credentials, peer.address.ip()).await;
-        self.shared.authenticator.login_ended("smtp", peer.address.ip(), &verified);
+        let verified =
+            self.shared.authenticator.authenticate(credentials, peer.address.ip(), Protocol::Smtp).await;
+        self.shared.authenticator.login_ended(Protocol::Smtp, peer.address.ip(), &verified);
         match verified {
             Ok(Accepted::Continue(next)) => Ok(Some(next)),
             Ok(Accepted::Account(account, _)) => {

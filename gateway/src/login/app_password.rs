@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
-use sterna_storage::Result;
-use sterna_storage::directory::{Account, AppPassword, Directory, ScramKeys};
+use sterna_storage::directory::{Account, AppPassword, Directory, Restrictions, ScramKeys};
 use sterna_storage::types::{AccountId, Secret, Timestamp};
+
+use super::error::LoginError;
+use super::protocol::Protocol;
 
 /// Letters and digits that people do not confuse when they type one into a phone.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
@@ -30,6 +32,16 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     is_one.then(hash)
 }
 
+/// Returns the id under which a new app password is stored. That of a restricted one is not its [`hash`]: a release
+/// without restrictions would find it, and accept it everywhere.
+pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8; 16]> {
+    hash(password).map(|hash| if restrictions.is_empty() { hash } else { restricted_id(hash) })
+}
+
+fn restricted_id(hash: [u8; 16]) -> [u8; 16] {
+    *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("32 octets hold 16")
+}
+
 /// Returns a typed app password as it was shown when it was created.
 pub(super) fn as_shown(password: &Secret<String>) -> Option<Secret<String>> {
     hash(password)?;
@@ -49,9 +61,32 @@ pub(super) async fn find(
     directory: &Directory,
     account: &Account,
     password: &Secret<String>,
-) -> Result<Option<AppPassword>> {
+) -> sterna_storage::Result<Option<AppPassword>> {
     let Some(id) = hash(password) else { return Ok(None) };
-    directory.app_password(account.id, id).await
+    if let Some(found) = directory.app_password(account.id, id).await? {
+        return Ok(Some(found));
+    }
+    // A release without restrictions drops them when it renames the account.
+    let found = directory.app_password(account.id, restricted_id(id)).await?;
+    Ok(found.filter(|found| !found.restrictions.is_empty()))
+}
+
+/// Refuses an app password that has expired or is for other protocols. That is no failed login: the password is right.
+pub(super) fn check_restrictions(
+    account: &Account,
+    password: &AppPassword,
+    protocol: Protocol,
+) -> Result<(), LoginError> {
+    let protocols = &password.restrictions.protocols;
+    let reason = if password.restrictions.is_expired(Timestamp::now()) {
+        "expired"
+    } else if !protocols.is_empty() && !protocols.iter().any(|name| name == protocol.name()) {
+        "for other protocols"
+    } else {
+        return Ok(());
+    };
+    tracing::info!(account = %account.address, name = password.name, reason, "app password refused");
+    Err(LoginError::AppPasswordNeeded)
 }
 
 /// Records that the app password was used, and `keys` if there are new ones. The login does not wait for it.

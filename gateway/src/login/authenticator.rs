@@ -1,6 +1,7 @@
 //! Verifies credentials: checks the throttle, then the cache of successful logins, then hashes the password.
 
 mod scram_login;
+mod token_login;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,11 +16,14 @@ use tokio::time::timeout;
 
 use super::app_password;
 use super::error::LoginError;
-use super::identity_provider::{self, IdentityProvider, IdentityProviderConfig, TokenError};
-use super::ldap::{LdapConfig, LdapDirectory};
+use super::external::ExternalDirectories;
+use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
+use super::ldap::LdapConfig;
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
+use super::protocol::Protocol;
 use super::recent_logins::RecentLogins;
-use super::sasl::{Accepted, Credentials, Mechanisms, Proof, logged_login};
+use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
+use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::message::date;
 use crate::net::TlsError;
@@ -40,6 +44,8 @@ pub struct LoginConfig {
     pub hash_threads: usize,
     /// LDAP directories that check the passwords of accounts without one of their own.
     pub ldap: Vec<LdapConfig>,
+    /// SQL databases with the password hashes of such accounts.
+    pub sql: Vec<SqlConfig>,
     /// Identity providers for logins by token.
     pub identity_providers: Vec<IdentityProviderConfig>,
     /// Whether keys for SCRAM are stored, and SCRAM is offered once all passwords have them.
@@ -65,6 +71,7 @@ impl Default for LoginConfig {
             hash_passes: cost.passes,
             hash_threads: 64,
             ldap: Vec::new(),
+            sql: Vec::new(),
             identity_providers: Vec::new(),
             scram: true,
         }
@@ -77,7 +84,7 @@ pub enum SetUpError {
     /// The cost of password hashes is not valid.
     #[error(transparent)]
     Password(#[from] PasswordError),
-    /// The CA of an LDAP server or identity provider cannot be read.
+    /// The CA of an LDAP server, SQL server or identity provider cannot be read.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
@@ -91,7 +98,7 @@ pub struct Authenticator {
 struct Shared {
     directory: Directory,
     passwords: PasswordPool,
-    ldap: Vec<LdapDirectory>,
+    external: ExternalDirectories,
     identity_providers: Vec<IdentityProvider>,
     mechanisms: Mechanisms,
     /// Whether keys for SCRAM are stored.
@@ -131,6 +138,7 @@ struct LoginAttempt {
     prepared: Secret<String>,
     credential_hash: [u8; 32],
     attempt: AttemptKeys,
+    source: IpAddr,
 }
 
 impl Authenticator {
@@ -144,7 +152,7 @@ impl Authenticator {
         let shared = Shared {
             directory,
             passwords: PasswordPool::new(cost, config.hash_threads)?,
-            ldap: config.ldap.iter().cloned().map(LdapDirectory::new).collect::<Result<_, _>>()?,
+            external: ExternalDirectories::new(&config.ldap, &config.sql)?,
             identity_providers: config
                 .identity_providers
                 .iter()
@@ -175,15 +183,10 @@ impl Authenticator {
     }
 
     /// Counts a login of a mail program in the metrics, and records a successful one for the account's owner.
-    pub fn login_ended(
-        &self,
-        protocol: &'static str,
-        source: IpAddr,
-        outcome: &Result<Accepted, LoginError>,
-    ) {
-        metrics::login_ended(protocol, outcome);
+    pub fn login_ended(&self, protocol: Protocol, source: IpAddr, outcome: &Result<Accepted, LoginError>) {
+        metrics::login_ended(protocol.name(), outcome);
         if let Ok(Accepted::Account(account, credential)) = outcome {
-            self.shared.recent_logins.record(account.id, protocol, source, *credential);
+            self.shared.recent_logins.record(account.id, protocol.name(), source, *credential);
         }
     }
 
@@ -201,6 +204,7 @@ impl Authenticator {
         login: &str,
         password: &Secret<String>,
         source: IpAddr,
+        protocol: Protocol,
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         if app_password::hash(password).is_some() && login.len() <= limits::LOGIN_OCTETS {
             let directory = &self.shared.directory;
@@ -209,6 +213,7 @@ impl Authenticator {
                 && let Some(found) =
                     app_password::find(directory, &account, password).await.map_err(unavailable)?
             {
+                app_password::check_restrictions(&account, &found, protocol)?;
                 let keys = match found.scram {
                     Some(_) => None,
                     None => self.app_password_keys(&account.address, password, found.id).await,
@@ -251,14 +256,14 @@ impl Authenticator {
         self.in_equal_time(verify).await
     }
 
-    /// Delays the result of a wrong password to a multiple of [`Shared::refusal_interval`].
+    /// Delays the result of a wrong or unchecked password to a multiple of [`Shared::refusal_interval`].
     async fn in_equal_time<T>(
         &self,
         verify: impl Future<Output = Result<T, LoginError>>,
     ) -> Result<T, LoginError> {
         let started = tokio::time::Instant::now();
         let verified = verify.await;
-        if matches!(verified, Err(LoginError::Invalid)) {
+        if matches!(verified, Err(LoginError::Invalid | LoginError::Unavailable)) {
             // Hashes differ in their cost, and some accounts have two: the time would tell that they exist.
             let interval = self.shared.refusal_interval;
             let intervals = started.elapsed().div_duration_f64(interval).ceil().max(1.0);
@@ -274,11 +279,7 @@ impl Authenticator {
         source: IpAddr,
     ) -> Result<(Arc<Account>, VerifiedPassword), LoginError> {
         let claim = self.claim(login, password, source).await?;
-        let (verdict, is_known) = {
-            let (mut throttle, now) = (self.shared.throttle.lock(), Instant::now());
-            (throttle.begin(claim.attempt, now), throttle.is_known(claim.attempt, now))
-        };
-        let asker = if is_known { CheckPriority::High } else { CheckPriority::Low };
+        let verdict = self.shared.throttle.lock().begin(claim.attempt, Instant::now());
         match verdict {
             Decision::Verify => {}
             Decision::RepeatedFailure => return Err(LoginError::Invalid),
@@ -289,7 +290,7 @@ impl Authenticator {
             verified
         } else {
             let (shared, claim) = (self.shared.clone(), claim.clone());
-            let checked = tokio::spawn(async move { shared.check(&claim, asker).await });
+            let checked = tokio::spawn(async move { shared.check(&claim).await });
             checked.await.map_err(|_| LoginError::Unavailable)??
         };
         if let (VerifiedPassword::Temporary(expires), Some(account)) = (verified, &claim.account) {
@@ -299,7 +300,7 @@ impl Authenticator {
         match self.shared.current_account(claim.account).await {
             Some(account) if account.may_log_in() => Ok((account, verified)),
             Some(account) if !account.shared => Err(LoginError::Disabled),
-            // LDAP may have a user with the name of a shared mailbox.
+            // LDAP or SQL may have a user with the name of a shared mailbox.
             _ => Err(LoginError::Invalid),
         }
     }
@@ -317,11 +318,12 @@ impl Authenticator {
         &self,
         credentials: &Credentials,
         source: IpAddr,
+        protocol: Protocol,
     ) -> Result<Accepted, LoginError> {
         let (account, credential) = match &credentials.proof {
-            Proof::Scram(request) => return self.scram(request, source).await,
-            Proof::Token(token) => (self.verify_token(token).await?, Credential::Token),
-            Proof::Password(password) => self.verify(&credentials.login, password, source).await?,
+            Proof::Scram(request) => return self.scram(request, source, protocol).await,
+            Proof::Token(token) => (self.verify_token(&credentials.login, token).await?, Credential::Token),
+            Proof::Password(password) => self.verify(&credentials.login, password, source, protocol).await?,
         };
         self.check_authorization(&account, credentials.authorization_id.as_deref()).await?;
         Ok(Accepted::Account(account, credential))
@@ -333,41 +335,6 @@ impl Authenticator {
         match wanted.map_err(unavailable)? {
             Some(wanted) if wanted.id == account.id => Ok(()),
             _ => Err(LoginError::Invalid),
-        }
-    }
-
-    /// Returns the account for which an identity provider has issued this token. Invalid tokens do not count as failed
-    /// logins: nobody can guess one, and mail programs often try an expired one first.
-    async fn verify_token(&self, token: &Secret<String>) -> Result<Arc<Account>, LoginError> {
-        let issuer = identity_provider::issuer(token).unwrap_or_default();
-        let providers = &self.shared.identity_providers;
-        let Some(provider) = providers.iter().find(|provider| provider.config().issuer == issuer) else {
-            tracing::info!(issuer = logged_login(&issuer), "token of an unknown identity provider refused");
-            return Err(LoginError::Invalid);
-        };
-        let name = provider.check(token).await.map_err(|error| match error {
-            TokenError::Invalid(reason) => {
-                tracing::info!(issuer, reason, "token refused");
-                LoginError::Invalid
-            }
-            TokenError::Unavailable(_) => LoginError::Unavailable,
-        })?;
-        let account = self.shared.directory.account_by_login(&name).await.map_err(unavailable)?;
-        let domains = &provider.config().domains;
-        let is_served = |account: &Arc<Account>| {
-            !account.shared && (domains.is_empty() || domains.contains(account.address.domain()))
-        };
-        match account.filter(is_served) {
-            Some(account) if account.may_log_in() => Ok(account),
-            Some(_) => Err(LoginError::Disabled),
-            None => {
-                tracing::info!(
-                    issuer,
-                    name = logged_login(&name),
-                    "token names no account of the provider's domains"
-                );
-                Err(LoginError::Invalid)
-            }
         }
     }
 
@@ -390,8 +357,12 @@ impl Authenticator {
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
         let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
         let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("32 octets hold 8"));
-        let attempt = self.shared.attempt_keys(&whom, source, fingerprint);
-        Ok(LoginAttempt { account, prepared, credential_hash, attempt })
+        // Without the stored hash, which the first login may replace.
+        let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
+        let hint =
+            Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
+        let attempt = AttemptKeys { hint, ..self.shared.attempt_keys(&whom, source, fingerprint) };
+        Ok(LoginAttempt { account, prepared, credential_hash, attempt, source })
     }
 }
 
@@ -413,20 +384,36 @@ impl Shared {
             |(network, share): (Network, usize)| (short(self.keyed_hash(&[&network.to_string()])), share);
         let sources = std::array::from_fn(|_| networks.next().filter(|_| !is_shared).map(counted));
         let login_source = short(self.keyed_hash(&[whom, &source_key(source).to_string()]));
-        AttemptKeys { login_source, sources, fingerprint }
+        AttemptKeys { login_source, sources, fingerprint, hint: None }
+    }
+
+    /// Returns how soon the password is verified while others wait too.
+    async fn priority(&self, claim: &LoginAttempt) -> CheckPriority {
+        let (is_known, rank) = {
+            let (mut throttle, now) = (self.throttle.lock(), Instant::now());
+            (throttle.is_known(claim.attempt, now), throttle.rank(claim.attempt, now))
+        };
+        // The throttle knows only the logins on this node since its start.
+        let is_known = match &claim.account {
+            Some(account) if !is_known && self.passwords.is_contended() => {
+                self.recent_logins.has_source(account.id, claim.source).await
+            }
+            _ => is_known,
+        };
+        if is_known { CheckPriority::High } else { CheckPriority::Low(rank) }
     }
 
     /// Verifies the password and counts the result. Identical attempts at the same time share one
     /// verification.
-    async fn check(
-        self: &Arc<Self>,
-        claim: &LoginAttempt,
-        asker: CheckPriority,
-    ) -> Result<VerifiedPassword, LoginError> {
+    async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
         let check = async {
-            let (outcome, result) = match self.find_password(claim, asker).await {
+            let asker = self.priority(claim).await;
+            let (outcome, result) = match Box::pin(self.find_password(claim, asker)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
+                Err(PasswordError::Busy) if asker != CheckPriority::High => {
+                    (Verification::Evicted, Err(LoginError::Unavailable))
+                }
                 Err(_) => (Verification::Unchecked, Err(LoginError::Unavailable)),
             };
             self.finish(claim.attempt, outcome);
@@ -442,14 +429,17 @@ impl Shared {
         asker: CheckPriority,
     ) -> Result<Option<VerifiedPassword>, PasswordError> {
         let hash = claim.account.as_ref().and_then(|account| account.password_hash.clone());
-        if hash.is_none()
-            && let Some(address) = claim.account.as_ref().map(|account| &account.address)
-            && let Some(ldap) = self.ldap.iter().find(|ldap| ldap.has(address.domain()))
-            && ldap.check(address, &claim.prepared).await?
-        {
-            return Ok(Some(VerifiedPassword::Own));
-        }
-        if self.passwords.check(hash.clone(), claim.prepared.clone(), asker).await? {
+        let external = match claim.account.as_ref().filter(|_| hash.is_none()) {
+            Some(account) => {
+                self.external.check(&account.address, &claim.prepared, &self.passwords, asker).await?
+            }
+            None => None,
+        };
+        let is_right = match external {
+            Some(is_right) => is_right,
+            None => self.passwords.check(hash.clone(), claim.prepared.clone(), asker).await?,
+        };
+        if is_right {
             if let (Some(account), Some(hash)) = (&claim.account, hash) {
                 self.replace_hash(account, hash, &claim.prepared).await;
             }
@@ -542,7 +532,9 @@ fn unavailable(error: sterna_storage::Error) -> LoginError {
 mod tests {
     use std::net::Ipv4Addr;
 
-    use sterna_storage::directory::{AppPassword, NewAccount, NewDomain, TemporaryPassword};
+    use futures::StreamExt as _;
+    use futures::stream::FuturesUnordered;
+    use sterna_storage::directory::{AppPassword, NewAccount, NewDomain, Restrictions, TemporaryPassword};
     use sterna_storage::kv::{Database, MemoryEngine};
 
     use super::*;
@@ -578,9 +570,20 @@ mod tests {
 
         async fn login(&self, login: &str, password: &str, source: IpAddr) -> Result<(), LoginError> {
             let password = Secret::new(password.to_owned());
-            self.authenticator.verify(login, &password, source).await.map(|(account, _)| {
+            self.authenticator.verify(login, &password, source, Protocol::Imap).await.map(|(account, _)| {
                 assert_eq!(account.id, self.ann.id);
             })
+        }
+
+        /// Stores a new app password, and returns it with its record.
+        async fn add_app_password(&self, restrictions: Restrictions) -> (Secret<String>, AppPassword) {
+            let password = app_password::generate();
+            let (id, created) =
+                (app_password::id(&password, &restrictions).expect("valid"), Timestamp::now());
+            let new =
+                AppPassword { id, name: "Phone".into(), created, last_used: None, scram: None, restrictions };
+            self.directory.put_app_password(self.ann.id, &new).await.expect("stored");
+            (password, new)
         }
 
         async fn update(&self, update: impl Fn(&mut Account) + Send + Sync) {
@@ -618,7 +621,8 @@ mod tests {
         };
         assert_eq!(hash().await, *foreign.expose());
         let password = Secret::new("correct horse".to_owned());
-        let (account, _) = fixture.authenticator.verify("ann", &password, HOME).await.expect("logs in");
+        let (account, _) =
+            fixture.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
         assert!(hash().await.starts_with("$argon2id$"));
         let known = account.password_hash.as_ref().expect("has one");
         assert_eq!(*known.expose(), hash().await, "or its session would end");
@@ -776,11 +780,7 @@ mod tests {
     #[tokio::test]
     async fn app_password_works_while_account_is_locked() {
         let fixture = Fixture::new().await;
-        let password = app_password::generate();
-        let (id, created) = (app_password::hash(&password).expect("valid"), Timestamp::now());
-        let new = AppPassword { id, name: "Phone".into(), created, last_used: None, scram: None };
-        let directory = &fixture.directory;
-        directory.put_app_password(fixture.ann.id, &new).await.expect("stored");
+        let (password, AppPassword { id, .. }) = fixture.add_app_password(Restrictions::default()).await;
         for wrong in 0..limits::LOGIN_FAILURES {
             assert_eq!(fixture.login("ann", &wrong.to_string(), HOME).await, Err(LoginError::Invalid));
         }
@@ -788,17 +788,14 @@ mod tests {
         assert_eq!(fixture.login("ann", password.expose(), HOME).await, Ok(()));
         let bob = fixture.login("bob", password.expose(), HOME).await;
         assert_eq!(bob, Err(LoginError::Invalid), "passwords belong to one account");
-        directory.delete_app_password(fixture.ann.id, id).await.expect("deleted");
+        fixture.directory.delete_app_password(fixture.ann.id, id).await.expect("deleted");
         assert!(fixture.login("ann", password.expose(), HOME).await.is_err());
     }
 
     #[tokio::test]
     async fn app_password_ends_when_account_becomes_shared_mailbox() {
         let fixture = Fixture::new().await;
-        let password = app_password::generate();
-        let (id, created) = (app_password::hash(&password).expect("valid"), Timestamp::now());
-        let new = AppPassword { id, name: "Phone".into(), created, last_used: None, scram: None };
-        fixture.directory.put_app_password(fixture.ann.id, &new).await.expect("stored");
+        let (password, _) = fixture.add_app_password(Restrictions::default()).await;
         assert_eq!(fixture.login("ann", password.expose(), HOME).await, Ok(()));
         let become_shared = |account: &mut Account| (account.shared, account.password_hash) = (true, None);
         fixture.update(become_shared).await;
@@ -814,7 +811,7 @@ mod tests {
                 login: "ann".into(),
                 proof: Proof::Password(Secret::new("right".into())),
             };
-            match fixture.authenticator.authenticate(&credentials, HOME).await? {
+            match fixture.authenticator.authenticate(&credentials, HOME, Protocol::Imap).await? {
                 Accepted::Account(account, _) => Ok(account.id),
                 Accepted::Continue(next) => panic!("PLAIN has no challenge: {next:?}"),
             }
@@ -822,5 +819,57 @@ mod tests {
         assert_eq!(as_whom(None).await, Ok(fixture.ann.id));
         assert_eq!(as_whom(Some("ann@a.example")).await, Ok(fixture.ann.id));
         assert_eq!(as_whom(Some("bob@a.example")).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn app_password_works_within_its_restrictions() {
+        let fixture = Fixture::new().await;
+        let (now, refused) = (Timestamp::now(), Err(LoginError::AppPasswordNeeded));
+        let later = Some(now.plus(Duration::from_secs(3600)));
+        for (protocols, expires, expected) in [
+            (vec!["smtp", "imap"], later, Ok(())),
+            (vec![], later, Ok(())),
+            (vec!["smtp"], None, refused),
+            (vec![], Some(now), refused),
+        ] {
+            let protocols = protocols.into_iter().map(str::to_owned).collect();
+            let (password, stored) = fixture.add_app_password(Restrictions { protocols, expires }).await;
+            assert_eq!(fixture.login("ann", password.expose(), HOME).await, expected, "{stored:?}");
+        }
+        assert_eq!(fixture.authenticator.shared.throttle.lock().failing_pairs(), 0);
+    }
+
+    #[tokio::test]
+    async fn older_release_cannot_widen_restricted_app_password() {
+        let fixture = Fixture::new().await;
+        let restrictions = Restrictions { protocols: vec!["smtp".into()], expires: None };
+        let (password, stored) = fixture.add_app_password(restrictions).await;
+        let older_id = app_password::hash(&password).expect("valid");
+        assert_eq!(fixture.directory.app_password(fixture.ann.id, older_id).await.expect("reads"), None);
+        let rewritten = AppPassword { restrictions: Restrictions::default(), ..stored };
+        fixture.directory.put_app_password(fixture.ann.id, &rewritten).await.expect("stored");
+        assert_eq!(fixture.login("ann", password.expose(), HOME).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn owner_at_new_source_passes_full_queue() {
+        let fixture = Fixture::new().await;
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+        let shared = &fixture.authenticator.shared;
+        shared.recent_successes.invalidate_all();
+        let held = shared.passwords.hold_low_slots().await;
+        let guess = |number: usize| {
+            let source = Ipv4Addr::new(10, (number >> 8) as u8, number as u8, 1);
+            let fixture = &fixture;
+            async move { fixture.login(&format!("nobody{number}"), "wrong", source.into()).await }
+        };
+        let mut guesses: FuturesUnordered<_> = (0..=limits::PASSWORD_CHECKS_WAITING).map(guess).collect();
+        assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "the queue is full");
+        let others = async {
+            assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "evicted by the owner");
+            drop(held);
+        };
+        let owner = async { assert_eq!(fixture.login("ann", "right", ELSEWHERE).await, Ok(())) };
+        tokio::join!(others, owner);
     }
 }

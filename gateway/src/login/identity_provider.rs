@@ -1,5 +1,5 @@
 //! Tokens of an identity provider (OpenID Connect Discovery 1.0, RFC 7519): finds its published keys, and checks tokens
-//! with them.
+//! with them, or asks the provider about each.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,18 +9,14 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use jsonwebtoken::jwk::{Jwk, JwkSet};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
-use reqwest::redirect;
-use rustls::ClientConfig;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sterna_storage::types::{DomainName, Secret};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::limits;
+use super::introspection::{Introspection, IntrospectionConfig};
+use super::provider_client::ProviderClient;
 use crate::net::TlsError;
-use crate::outbound::tls;
 
 /// Keys older than this are fetched again. Until then a key that the provider has withdrawn is still accepted.
 const KEYS_LIFETIME: Duration = Duration::from_secs(60 * 60);
@@ -42,6 +38,8 @@ pub struct IdentityProviderConfig {
     pub claim: String,
     /// PEM file with a CA that is trusted besides those of the system.
     pub authority: Option<PathBuf>,
+    /// How the provider is asked about each token; `None`: tokens are checked here, with its keys.
+    pub introspection: Option<IntrospectionConfig>,
 }
 
 /// Why a token does not log in.
@@ -50,8 +48,8 @@ pub(super) enum TokenError {
     /// The token is not valid. The reason is for the log.
     #[error("{0}")]
     Invalid(String),
-    /// The provider's keys are not known, and it does not answer.
-    #[error("the keys of the identity provider cannot be read: {0}")]
+    /// The provider is needed, and gives no usable answer.
+    #[error("the identity provider is unavailable: {0}")]
     Unavailable(String),
 }
 
@@ -65,7 +63,8 @@ pub(super) struct IdentityProvider(Arc<Shared>);
 
 struct Shared {
     config: IdentityProviderConfig,
-    client: reqwest::Client,
+    client: ProviderClient,
+    introspection: Option<Introspection>,
     keys: ArcSwapOption<KnownKeys>,
     /// The last request, and why it failed. The lock is held during a request.
     last_request: Mutex<Option<(Instant, Option<String>)>>,
@@ -74,13 +73,6 @@ struct Shared {
 struct KnownKeys {
     set: JwkSet,
     fetched: Instant,
-}
-
-/// `/.well-known/openid-configuration`
-#[derive(Deserialize)]
-struct Discovery {
-    issuer: String,
-    jwks_uri: String,
 }
 
 type Claims = BTreeMap<String, Value>;
@@ -93,17 +85,10 @@ pub(super) fn issuer(token: &Secret<String>) -> Option<String> {
 
 impl IdentityProvider {
     pub(super) fn new(config: IdentityProviderConfig) -> Result<Self, TlsError> {
-        let tls = tls::verified(config.authority.as_deref())?;
-        let client = reqwest::Client::builder()
-            .tls_backend_preconfigured(ClientConfig::clone(&tls))
-            .https_only(true)
-            .no_proxy()
-            .redirect(redirect::Policy::limited(3))
-            .timeout(limits::IDENTITY_PROVIDER_TIMEOUT)
-            .build()
-            .expect("the TLS configuration is of the version that the client uses");
+        let client = ProviderClient::new(config.authority.as_deref())?;
+        let introspection = config.introspection.clone().map(Introspection::new);
         let (keys, last_request) = (ArcSwapOption::empty(), Mutex::default());
-        Ok(Self(Arc::new(Shared { config, client, keys, last_request })))
+        Ok(Self(Arc::new(Shared { config, client, introspection, keys, last_request })))
     }
 
     pub(super) fn config(&self) -> &IdentityProviderConfig {
@@ -112,6 +97,12 @@ impl IdentityProvider {
 
     /// Returns the value of the claim with the account's address, if the token is valid now.
     pub(super) async fn check(&self, token: &Secret<String>) -> Result<String, TokenError> {
+        if let Some(introspection) = &self.0.introspection {
+            let Shared { config, client, .. } = &*self.0;
+            let info =
+                introspection.ask(client, &config.issuer, token).await.map_err(TokenError::Unavailable)?;
+            return config.name(info.claims(&config.issuer).map_err(invalid)?);
+        }
         let header = jsonwebtoken::decode_header(token.expose()).map_err(invalid)?;
         if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
             return Err(invalid("signed with a shared secret"));
@@ -184,37 +175,20 @@ impl IdentityProvider {
     }
 
     async fn request_keys(&self) -> Result<JwkSet, String> {
-        let issuer = &self.0.config.issuer;
-        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let discovery: Discovery = self.get(&url).await?;
-        if discovery.issuer != *issuer {
-            return Err(format!("{url} names another issuer: {}", discovery.issuer));
-        }
-        self.get(&discovery.jwks_uri).await
-    }
-
-    async fn get<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
-        let failed = |error: reqwest::Error| format!("{url}: {error}");
-        let mut response = self
-            .0
-            .client
-            .get(url)
-            .send()
-            .await
-            .and_then(reqwest::Response::error_for_status)
-            .map_err(failed)?;
-        let mut body = Vec::new();
-        while let Some(part) = response.chunk().await.map_err(failed)? {
-            if body.len() + part.len() > limits::IDENTITY_PROVIDER_OCTETS {
-                return Err(format!("{url}: the response is too long"));
-            }
-            body.extend_from_slice(&part);
-        }
-        serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))
+        let Shared { config, client, .. } = &*self.0;
+        let url = client.discover(&config.issuer).await?.jwks_uri.ok_or("it publishes no jwks_uri")?;
+        let set: JwkSet = client.get(&url).await?;
+        // An empty set would replace the known keys, and make every token a wrong one.
+        if set.keys.is_empty() { Err(format!("{url} has no keys")) } else { Ok(set) }
     }
 }
 
 impl IdentityProviderConfig {
+    /// Returns whether the accounts of the domain log in with this provider's tokens.
+    pub(super) fn serves(&self, domain: &DomainName) -> bool {
+        self.domains.is_empty() || self.domains.contains(domain)
+    }
+
     /// Returns the value that names the account in the claims of a valid token.
     fn name(&self, claims: &Claims) -> Result<String, TokenError> {
         let recipients = ["aud", "azp", "client_id"].iter().filter_map(|name| claims.get(*name));

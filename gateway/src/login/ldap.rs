@@ -1,7 +1,6 @@
 //! Passwords that an LDAP directory checks (RFC 4511, RFC 4513 §5.1.3): the server binds there with the user's name and
-//! password. The directory decides about nothing else.
+//! password, or reads the user's hashes. The directory decides about nothing else.
 
-use std::borrow::Cow;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -15,6 +14,7 @@ use tokio::time::timeout;
 
 use super::password::PasswordError;
 use super::password_file;
+use super::placeholders::fill_in;
 use crate::limits;
 use crate::net::TlsError;
 use crate::outbound::tls;
@@ -48,7 +48,17 @@ pub enum LdapUser {
         filter: String,
         /// Name that may search, and a file with its password; `None`: anyone may.
         reader: Option<(String, PathBuf)>,
+        /// Attribute with the password's hashes, which are then verified here; `None`: the server binds as the user.
+        hash_attribute: Option<String>,
     },
+}
+
+/// What a directory says about a password.
+pub(super) enum LdapAnswer {
+    /// Whether it is right.
+    Checked(bool),
+    /// It is right if it has one of these hashes.
+    Hashes(Vec<Secret<String>>),
 }
 
 /// A connected [`LdapConfig`].
@@ -65,21 +75,21 @@ impl LdapDirectory {
         Ok(Self { config, tls, connections: Semaphore::new(limits::LDAP_CONNECTIONS) })
     }
 
-    /// Returns whether this directory checks the passwords of the domain's accounts.
-    pub(super) fn has(&self, domain: &DomainName) -> bool {
-        self.config.domains.is_empty() || self.config.domains.contains(domain)
+    /// Returns the domains of its accounts; empty: all.
+    pub(super) fn domains(&self) -> &[DomainName] {
+        &self.config.domains
     }
 
-    /// Returns whether the password is right. Asks the next server if one does not answer, and fails after the last.
+    /// Asks about a password. Tries the next server if one does not answer, and fails after the last.
     pub(super) async fn check(
         &self,
         address: &Address,
         password: &Secret<String>,
-    ) -> Result<bool, PasswordError> {
+    ) -> Result<LdapAnswer, PasswordError> {
         let _permit = self.connections.acquire().await.map_err(|_| PasswordError::Unchecked)?;
         for server in &self.config.servers {
             let reason = match timeout(limits::LDAP_TIMEOUT, self.ask(server, address, password)).await {
-                Ok(Ok(is_right)) => return Ok(is_right),
+                Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(reason)) => reason,
                 Err(_) => "no answer in time".to_owned(),
             };
@@ -88,7 +98,12 @@ impl LdapDirectory {
         Err(PasswordError::Unchecked)
     }
 
-    async fn ask(&self, server: &str, address: &Address, password: &Secret<String>) -> Result<bool, String> {
+    async fn ask(
+        &self,
+        server: &str,
+        address: &Address,
+        password: &Secret<String>,
+    ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
         let settings = LdapConnSettings::new()
             .set_conn_timeout(limits::LDAP_TIMEOUT)
@@ -98,9 +113,9 @@ impl LdapDirectory {
         ldap3::drive!(connection);
         let name = match &self.config.user {
             // Active Directory accepts an address (the userPrincipalName) in place of a distinguished name.
-            LdapUser::Name(rule) if !rule.contains('=') => fill_in(rule, address, Cow::Owned),
+            LdapUser::Name(rule) if !rule.contains('=') => fill_in(rule, address, |value| value),
             LdapUser::Name(rule) => fill_in(rule, address, dn_escape),
-            LdapUser::Search { base, filter, reader } => {
+            LdapUser::Search { base, filter, reader, hash_attribute } => {
                 if let Some((name, file)) = reader {
                     let password = password_file::read(file).await;
                     let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
@@ -109,19 +124,34 @@ impl LdapDirectory {
                 }
                 let filter = fill_in(filter, address, ldap_escape);
                 ldap.with_search_options(SearchOptions::new().sizelimit(2));
-                let found = ldap.search(base, Scope::Subtree, &filter, ["1.1"]).await.map_err(text)?;
+                let attribute = hash_attribute.as_deref().unwrap_or("1.1");
+                let found = ldap.search(base, Scope::Subtree, &filter, [attribute]).await.map_err(text)?;
                 let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
-                let mut names = entries.map(|entry| SearchEntry::construct(entry).dn);
-                match (names.next(), names.next()) {
-                    (Some(name), None) => name,
-                    (None, _) => return found.1.success().map(|_| false).map_err(text),
+                let mut entries = entries.map(SearchEntry::construct);
+                match (entries.next(), entries.next()) {
+                    (Some(entry), None) if hash_attribute.is_some() => {
+                        let _ = ldap.unbind().await;
+                        return hashes(entry, attribute);
+                    }
+                    (Some(entry), None) => entry.dn,
+                    (None, _) => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
                     (Some(_), Some(_)) => return Err(format!("{filter} finds more than one entry")),
                 }
             }
         };
         let bound = ldap.simple_bind(&name, password.expose()).await.map_err(text)?;
         let _ = ldap.unbind().await;
-        judge(&bound, &name)
+        judge(&bound, &name).map(LdapAnswer::Checked)
+    }
+}
+
+/// Returns the values of the entry's only attribute. Servers leave out an attribute that the reader may not read, so a
+/// missing one does not mean that the password is wrong.
+fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
+    let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
+    match hashes.is_empty() {
+        true => Err(format!("{} has no {attribute} that search_login may read", entry.dn)),
+        false => Ok(LdapAnswer::Hashes(hashes)),
     }
 }
 
@@ -143,32 +173,6 @@ fn judge(bound: &LdapResult, name: &str) -> Result<bool, String> {
         }
         code => Err(format!("result {code}: {}", bound.text)),
     }
-}
-
-/// Replaces the placeholders by the escaped parts of the address.
-fn fill_in(text: &str, address: &Address, escape: impl Fn(String) -> Cow<'static, str>) -> String {
-    let values = [
-        ("{address}", address.to_string()),
-        ("{local}", address.local_part().to_owned()),
-        ("{domain}", address.domain().to_string()),
-    ];
-    let mut filled = String::with_capacity(text.len() + 64);
-    let mut rest = text;
-    while let Some(start) = rest.find('{') {
-        let (before, after) = rest.split_at(start);
-        filled.push_str(before);
-        match values.iter().find(|(name, _)| after.starts_with(name)) {
-            Some((name, value)) => {
-                filled.push_str(&escape(value.clone()));
-                rest = &after[name.len()..];
-            }
-            None => {
-                filled.push('{');
-                rest = &after[1..];
-            }
-        }
-    }
-    filled + rest
 }
 
 #[cfg(test)]

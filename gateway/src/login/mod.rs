@@ -3,29 +3,40 @@
 //! protocols.
 //!
 //! Reading order: [`sasl`] (client lines to credentials), `network` (IP networks), `throttle` (limits on
-//! failed logins), [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords), [`app_password`],
-//! [`totp`] (codes of authenticator apps), `ldap`, `identity_provider` (tokens), [`Authenticator`] (combines them),
+//! failed logins), `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords), [`app_password`],
+//! [`totp`] (codes of authenticator apps), `ldap`, `sql` and `external` (passwords that are kept elsewhere),
+//! `provider_client`, `introspection` and `identity_provider` (tokens), [`Authenticator`] (combines them),
 //! [`session_validity`] (checks accounts of open sessions), [`RecentLogins`] (what owners see of their logins).
 
 pub mod app_password;
 mod authenticator;
 mod error;
+mod external;
 mod foreign_hash;
 mod identity_provider;
+mod introspection;
 mod ldap;
 mod md5_crypt;
 pub mod password;
 pub(crate) mod password_file;
+mod placeholders;
+mod protocol;
+mod provider_client;
+mod ranked_slots;
 mod recent_logins;
 pub mod sasl;
 pub mod scram;
 pub mod session_validity;
+mod sql;
 mod throttle;
 pub mod totp;
 
 pub use authenticator::{Authenticator, LoginConfig};
 pub use error::LoginError;
 pub use identity_provider::IdentityProviderConfig;
+pub use introspection::IntrospectionConfig;
 pub use ldap::{LdapConfig, LdapUser};
+pub use protocol::Protocol;
 pub use recent_logins::RecentLogins;
 pub use scram::StoredPassword;
+pub use sql::{SqlConfig, SqlKind, SqlServer};

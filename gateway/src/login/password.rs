@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
 use super::foreign_hash::{ForeignHash, without_prefix};
+use super::ranked_slots::{Rank, RankedSlots};
 use super::scram;
 use crate::limits;
 
@@ -40,7 +41,7 @@ pub enum PasswordError {
     #[error("a password must have 1 to {} octets and no control characters", limits::PASSWORD_OCTETS)]
     Unusable,
     /// The password is checked elsewhere, and no server there has answered.
-    #[error("no LDAP server has checked the password, try again later")]
+    #[error("no LDAP or SQL server has checked the password, try again later")]
     Unchecked,
     /// The configured cost is not valid for argon2.
     #[error("invalid argon2 cost: check memory and passes")]
@@ -100,8 +101,8 @@ fn is_usable(hash: &PasswordHash<'_>) -> bool {
 pub enum CheckPriority {
     /// The login succeeded from this source before, or the caller is an administrator.
     High,
-    /// All other logins.
-    Low,
+    /// All other logins, in the order of their ranks.
+    Low(Rank),
 }
 
 /// Bounded thread pool that hashes and verifies passwords; cheap to clone.
@@ -109,11 +110,9 @@ pub enum CheckPriority {
 pub struct PasswordPool {
     /// One permit per high-priority check, running or waiting.
     high_queue: Arc<Semaphore>,
-    /// One permit per low-priority check, running or waiting.
-    low_queue: Arc<Semaphore>,
-    /// One permit per low-priority check that may run or compete with high-priority ones for a thread: half of the threads, so
+    /// One slot per low-priority check that may run or compete with high-priority ones for a thread: half of the threads, so
     /// that password guessing leaves processors for other work.
-    low_slots: Arc<Semaphore>,
+    low_slots: Arc<RankedSlots>,
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
     params: Params,
@@ -129,12 +128,23 @@ impl PasswordPool {
         let workers = workers.clamp(1, cores);
         Ok(Self {
             high_queue: Arc::new(Semaphore::new(limits::PASSWORD_CHECKS_WAITING + workers)),
-            low_queue: Arc::new(Semaphore::new(limits::PASSWORD_CHECKS_WAITING + workers)),
-            low_slots: Arc::new(Semaphore::new(workers.div_ceil(2))),
+            low_slots: RankedSlots::new(workers.div_ceil(2), limits::PASSWORD_CHECKS_WAITING),
             running: Arc::new(Semaphore::new(workers)),
             dummy_hash: Arc::new(Secret::new(dummy_hash(&params)?)),
             params,
         })
+    }
+
+    /// Returns whether a check with low priority would have to wait.
+    pub(super) fn is_contended(&self) -> bool {
+        self.low_slots.free() == 0
+    }
+
+    /// Makes all checks with low priority wait until the result is dropped.
+    #[cfg(test)]
+    pub(super) async fn hold_low_slots(&self) -> impl Sized + use<> {
+        futures::future::join_all((0..self.low_slots.free()).map(|_| self.low_slots.acquire(Rank::default())))
+            .await
     }
 
     /// Hashes a new password; returns a PHC string.
@@ -192,18 +202,18 @@ impl PasswordPool {
         asker: CheckPriority,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordError> {
-        let waiting = if asker == CheckPriority::High { &self.high_queue } else { &self.low_queue };
-        let admitted = waiting.clone().try_acquire_owned().map_err(|_| PasswordError::Busy)?;
-        let turn = match asker {
-            CheckPriority::High => None,
-            CheckPriority::Low => {
-                Some(self.low_slots.clone().acquire_owned().await.map_err(|_| PasswordError::Busy)?)
+        let admitted = match asker {
+            CheckPriority::High => {
+                (Some(self.high_queue.clone().try_acquire_owned().map_err(|_| PasswordError::Busy)?), None)
+            }
+            CheckPriority::Low(rank) => {
+                (None, Some(self.low_slots.acquire(rank).await.ok_or(PasswordError::Busy)?))
             }
         };
         let running = self.running.clone().acquire_owned().await.map_err(|_| PasswordError::Busy)?;
         let task = tokio::task::spawn_blocking(move || {
             let result = work();
-            drop((running, turn, admitted));
+            drop((running, admitted));
             result
         });
         task.await.map_err(|_| PasswordError::Busy)
@@ -239,6 +249,8 @@ fn dummy_hash(params: &Params) -> Result<String, PasswordError> {
 mod tests {
     use super::*;
 
+    const LOW: CheckPriority = CheckPriority::Low(Rank { is_unlikely: true, failures: 0 });
+
     fn cheap() -> PasswordPool {
         PasswordPool::new(HashCost { memory_kib: 64, passes: 1 }, 2).expect("valid costs")
     }
@@ -250,7 +262,7 @@ mod tests {
         assert!(hash.expose().starts_with("$argon2id$v=19$m=64,t=1,p=1$"));
         let check = async |hash: Option<&Secret<String>>, password: &str| {
             let prepared = normalize(password).expect("usable");
-            passwords.check(hash.cloned(), prepared, CheckPriority::Low).await.expect("not busy")
+            passwords.check(hash.cloned(), prepared, LOW).await.expect("not busy")
         };
         assert!(check(Some(&hash), "correct horse").await);
         assert!(!check(Some(&hash), "Correct horse").await);
@@ -284,17 +296,19 @@ mod tests {
         let passwords = cheap();
         let prepared = normalize("x").expect("usable");
         let check = |asker| Box::pin(passwords.check(None, prepared.clone(), asker));
-        let all = passwords.low_queue.available_permits() as u32;
-        assert!(all > limits::PASSWORD_CHECKS_WAITING as u32);
-        let held = passwords.low_queue.clone().acquire_many_owned(all).await.expect("open");
-        assert_eq!(check(CheckPriority::Low).await, Err(PasswordError::Busy));
+        let held = passwords.low_slots.acquire(Rank::default()).await.expect("the only one");
+        let mut waiting: Vec<_> = (0..limits::PASSWORD_CHECKS_WAITING).map(|_| check(LOW)).collect();
+        for check in &mut waiting {
+            assert!(futures::poll!(check).is_pending());
+        }
+        assert_eq!(check(LOW).await, Err(PasswordError::Busy));
         assert_eq!(
             check(CheckPriority::High).await,
             Ok(false),
             "checks with low priority do not delay those with high priority"
         );
-        drop(held);
-        assert_eq!(check(CheckPriority::Low).await, Ok(false));
+        drop((waiting, held));
+        assert_eq!(check(LOW).await, Ok(false));
     }
 
     #[tokio::test]
@@ -302,11 +316,11 @@ mod tests {
         let mut passwords = cheap();
         // As on a machine with eight processors.
         passwords.running = Arc::new(Semaphore::new(8));
-        let threads = passwords.low_slots.available_permits();
+        let threads = passwords.low_slots.free();
         assert_eq!(threads, std::thread::available_parallelism().map_or(1, usize::from).min(2).div_ceil(2));
         let prepared = normalize("x").expect("usable");
-        let held = passwords.low_slots.clone().acquire_many_owned(threads as u32).await.expect("open");
-        let mut waiting = Box::pin(passwords.check(None, prepared.clone(), CheckPriority::Low));
+        let held = passwords.low_slots.acquire(Rank::default()).await.expect("the only one");
+        let mut waiting = Box::pin(passwords.check(None, prepared.clone(), LOW));
         assert!(futures::poll!(&mut waiting).is_pending());
         assert_eq!(passwords.check(None, prepared, CheckPriority::High).await, Ok(false));
         assert!(futures::poll!(&mut waiting).is_pending(), "threads are free, but not for it");
@@ -323,7 +337,7 @@ mod tests {
         let prepared = normalize("x").expect("usable");
         let held = passwords.running.clone().acquire_owned().await.expect("open");
         let asked = FuturesUnordered::new();
-        let askers = std::iter::repeat_n(CheckPriority::Low, 20).chain([CheckPriority::High]);
+        let askers = std::iter::repeat_n(LOW, 20).chain([CheckPriority::High]);
         for asker in askers {
             let check = passwords.check(None, prepared.clone(), asker);
             let mut check = Box::pin(async move { check.await.map(|_| asker) });

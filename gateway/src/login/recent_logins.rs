@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
+use crate::net::ip_network::source_key;
 
 /// The recent logins of all accounts. Cheap to clone.
 #[derive(Clone, Default)]
@@ -25,6 +26,8 @@ struct State {
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
+    /// Where they are stored, while [`RecentLogins::run`] runs.
+    store: Option<MailStore>,
 }
 
 impl RecentLogins {
@@ -63,8 +66,21 @@ impl RecentLogins {
         Ok(RecentLogin::newest([pending, store.logins(account).await?].concat(), Timestamp::now()))
     }
 
+    /// Returns whether the stored logins of an account, on any node, have one from this source. False if they cannot be
+    /// read quickly.
+    pub(super) async fn has_source(&self, account: AccountId, source: IpAddr) -> bool {
+        let Some(store) = self.0.lock().store.clone() else { return false };
+        let Ok(Ok(logins)) = tokio::time::timeout(limits::KNOWN_SOURCE_TIMEOUT, store.logins(account)).await
+        else {
+            return false;
+        };
+        let since = Timestamp::now().minus(limits::SOURCE_KNOWN);
+        logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
+    }
+
     /// Stores the pending logins at intervals, and once more after `stop`.
     pub async fn run(self, store: MailStore, stop: CancellationToken) {
+        self.0.lock().store = Some(store.clone());
         let mut began = Instant::now();
         let repeat = async {
             loop {
@@ -77,6 +93,7 @@ impl RecentLogins {
             }
         };
         stop.run_until_cancelled(repeat).await;
+        self.0.lock().store = None;
         // Without a quorum they are lost.
         let _ = tokio::time::timeout(limits::LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
     }
@@ -145,8 +162,12 @@ mod tests {
 
         other.record(ann, "smtp", HOME.into(), Credential::Token);
         let stop = CancellationToken::new();
+        let mut running = Box::pin(other.clone().run(store.clone(), stop.clone()));
+        assert!(futures::poll!(&mut running).is_pending());
+        assert!(other.has_source(AccountId(2), HOME.to_ipv6_mapped().into()).await, "of the other node");
+        assert!(!other.has_source(AccountId(2), Ipv4Addr::new(192, 0, 2, 2).into()).await);
         stop.cancel();
-        other.run(store.clone(), stop).await;
+        running.await;
         assert_eq!(count(&one).await, 2, "stored at the shutdown");
     }
 

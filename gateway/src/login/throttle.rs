@@ -1,11 +1,12 @@
-//! Rate limit for failed logins: per login and source, and per source for all logins together. Uses bounded
-//! memory. The caller supplies the time.
+//! Rate limit for failed logins: per login and source, and per source for all logins together. Ranks the
+//! attempts that it allows. Uses bounded memory. The caller supplies the time.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use smallvec::SmallVec;
 
+use super::ranked_slots::Rank;
 use crate::limits;
 
 /// Keyed hash of a login and source, or of a source.
@@ -21,6 +22,8 @@ pub(super) struct AttemptKeys {
     pub(super) sources: [Option<(Key, usize)>; 3],
     /// Keyed hash of login and password: the same wrong password counts only once.
     pub(super) fingerprint: u64,
+    /// Hash of the login, and 16 bits of a keyed hash of the password; `None` if the client has sent no password.
+    pub(super) hint: Option<(Key, u16)>,
 }
 
 /// Decision before the password is verified.
@@ -41,8 +44,11 @@ pub(super) enum Verification {
     Right,
     /// Wrong password.
     Wrong,
-    /// The password was not verified.
+    /// The password could not be verified.
     Unchecked,
+    /// The check was evicted from a full queue. The attempt stays counted for the login, since a right password would
+    /// have had a better rank, but may be repeated.
+    Evicted,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -50,6 +56,8 @@ struct TriedPassword {
     fingerprint: u64,
     at: Instant,
     wrong: bool,
+    /// Whether it is counted in [`Throttle::unsuccessful`].
+    is_counted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +79,10 @@ pub(super) struct Throttle {
     sources: ExpiringMap<Source>,
     /// Login and source pairs with a recent success.
     known: ExpiringMap<()>,
+    /// Different attempts of each source that were wrong or evicted. Decides about ranks, never about locks.
+    unsuccessful: ExpiringMap<usize>,
+    /// The hint of each login's last right password.
+    hints: ExpiringMap<u16>,
 }
 
 impl Throttle {
@@ -79,6 +91,8 @@ impl Throttle {
             pairs: ExpiringMap::new(limits::FAILED_LOGINS_TRACKED),
             sources: ExpiringMap::new(limits::FAILED_SOURCES_TRACKED),
             known: ExpiringMap::new(limits::KNOWN_SOURCES),
+            unsuccessful: ExpiringMap::new(limits::FAILED_SOURCES_TRACKED),
+            hints: ExpiringMap::new(limits::PASSWORD_HINTS),
         }
     }
 
@@ -104,13 +118,30 @@ impl Throttle {
             return Decision::Locked(wait);
         }
         let pair = self.pairs.entry(attempt.login_source, now + limits::LOGIN_LOCK, now);
-        pair.tried.push(TriedPassword { fingerprint: attempt.fingerprint, at: now, wrong: false });
+        pair.tried.push(TriedPassword {
+            fingerprint: attempt.fingerprint,
+            at: now,
+            wrong: false,
+            is_counted: false,
+        });
         Decision::Verify
     }
 
     /// Returns whether the login recently succeeded from this source.
     pub(super) fn is_known(&self, attempt: AttemptKeys, now: Instant) -> bool {
         self.known.expiry(&attempt.login_source, now).is_some()
+    }
+
+    /// Returns the place of an attempt among those from unknown sources. Repeating an attempt does not worsen it.
+    pub(super) fn rank(&mut self, attempt: AttemptKeys, now: Instant) -> Rank {
+        let own = usize::from(self.tried(attempt, now).is_some_and(|tried| tried.is_counted));
+        let others = |(source, share): (Key, usize)| {
+            self.unsuccessful.live(&source, now).map_or(0, |count| count.saturating_sub(own) / share)
+        };
+        let failures = attempt.sources.into_iter().flatten().map(others).max().unwrap_or(0);
+        // Evicted attempts lock no source. Without this limit it could try any number of logins against their hints.
+        let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
+        Rank { is_unlikely: !is_likely, failures }
     }
 
     /// Returns the number of (login, source) pairs with failures.
@@ -123,13 +154,48 @@ impl Throttle {
     pub(super) fn finish(&mut self, attempt: AttemptKeys, outcome: Verification, now: Instant) {
         let known = self.known.live(&attempt.login_source, now).is_some();
         match outcome {
-            Verification::Wrong => self.failed(attempt, most_failures(known), now),
+            Verification::Wrong => {
+                // Or this password would get the best rank from any source.
+                if let Some(login) = self.matching_hint(attempt, now) {
+                    self.hints.end(&login, now);
+                }
+                self.count_unsuccessful(attempt, true, now);
+                self.failed(attempt, most_failures(known), now);
+            }
+            Verification::Evicted => self.count_unsuccessful(attempt, true, now),
             Verification::Right => {
+                if let Some((login, hint)) = attempt.hint {
+                    *self.hints.entry(login, now + limits::PASSWORD_HINT_LIFETIME, now) = hint;
+                }
+                self.count_unsuccessful(attempt, false, now);
                 self.uncount(attempt, now);
                 self.pairs.end(&attempt.login_source, now);
                 self.known.entry(attempt.login_source, now + limits::SOURCE_KNOWN, now);
             }
             Verification::Unchecked => self.uncount(attempt, now),
+        }
+    }
+
+    fn tried(&mut self, attempt: AttemptKeys, now: Instant) -> Option<&mut TriedPassword> {
+        let pair = self.pairs.live(&attempt.login_source, now)?;
+        pair.tried.iter_mut().find(|tried| tried.fingerprint == attempt.fingerprint)
+    }
+
+    /// Returns the key of the login's hint if the password has that hint.
+    fn matching_hint(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Key> {
+        let (login, hint) = attempt.hint?;
+        (*self.hints.live(&login, now)? == hint).then_some(login)
+    }
+
+    /// Adds the attempt to the counts of its source, or removes it.
+    fn count_unsuccessful(&mut self, attempt: AttemptKeys, is_counted: bool, now: Instant) {
+        let Some(tried) = self.tried(attempt, now).filter(|tried| tried.is_counted != is_counted) else {
+            return;
+        };
+        tried.is_counted = is_counted;
+        for (source, _) in attempt.sources.into_iter().flatten() {
+            let count = self.unsuccessful.entry(source, now + limits::SOURCE_SUSPECTED, now);
+            *count = if is_counted { *count + 1 } else { count.saturating_sub(1) };
         }
     }
 
@@ -256,6 +322,7 @@ mod tests {
             login_source: key(login << 32 | source),
             sources: [Some((key(source), 1)), None, None],
             fingerprint: login << 32 | password,
+            hint: Some((key(login), password as u16)),
         }
     }
 
@@ -396,5 +463,55 @@ mod tests {
         }
         assert!(throttle.pairs.entries.len() <= limits::FAILED_LOGINS_TRACKED);
         assert_eq!(throttle.pairs.entries.len(), throttle.pairs.order.len());
+    }
+
+    /// Runs an attempt that is allowed, and returns its rank.
+    fn run(throttle: &mut Throttle, attempt: AttemptKeys, outcome: Verification, now: Instant) -> Rank {
+        assert_eq!(throttle.begin(attempt, now), Decision::Verify);
+        let rank = throttle.rank(attempt, now);
+        throttle.finish(attempt, outcome, now);
+        rank
+    }
+
+    #[test]
+    fn sources_rank_by_their_other_unsuccessful_attempts() {
+        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut failures = |attempt, outcome, minutes: u32| {
+            run(&mut throttle, attempt, outcome, now + minutes * MINUTE).failures
+        };
+        for outcome in [Verification::Evicted, Verification::Evicted, Verification::Right] {
+            assert_eq!(failures(attempt(1, 1, 0), outcome, 0), 0, "an owner repeats one password");
+        }
+        assert_eq!(failures(attempt(2, 1, 0), Verification::Unchecked, 0), 0);
+        assert_eq!(failures(attempt(3, 1, 0), Verification::Wrong, 0), 0);
+        assert_eq!(failures(attempt(4, 1, 0), Verification::Evicted, 50), 1);
+        assert_eq!(failures(attempt(5, 1, 0), Verification::Wrong, 100), 2);
+        assert_eq!(failures(attempt(6, 1, 0), Verification::Wrong, 160), 0, "after an hour without any");
+    }
+
+    #[test]
+    fn last_right_password_ranks_first_from_new_sources() {
+        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut is_likely = |attempt, outcome| !run(&mut throttle, attempt, outcome, now).is_unlikely;
+        assert!(!is_likely(attempt(1, 1, 7), Verification::Right));
+        assert!(!is_likely(attempt(1, 2, 8), Verification::Wrong));
+        assert!(is_likely(attempt(1, 2, 7), Verification::Right));
+        let same_hint = 7 + (1 << 16);
+        assert!(is_likely(attempt(1, 3, same_hint), Verification::Wrong));
+        assert!(!is_likely(attempt(1, 4, same_hint), Verification::Wrong), "only once");
+    }
+
+    #[test]
+    fn evicted_attempts_allow_no_further_guesses() {
+        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        run(&mut throttle, attempt(0, 1, 7), Verification::Right, now);
+        for password in 0..limits::LOGIN_FAILURES as u64 {
+            run(&mut throttle, attempt(0, 2, password), Verification::Evicted, now);
+        }
+        assert!(matches!(throttle.begin(attempt(0, 2, 7), now), Decision::Locked(_)));
+        for login in 1..=limits::SOURCE_FAILURES as u64 {
+            run(&mut throttle, attempt(login, 3, 0), Verification::Evicted, now);
+        }
+        assert!(run(&mut throttle, attempt(0, 3, 7), Verification::Evicted, now).is_unlikely);
     }
 }

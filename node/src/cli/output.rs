@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
-use sterna_gateway::message::calendar::{DateTime, Day};
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::{DateTime, Day};
 
 use super::byte_size::Octets;
 use super::failure::{Refusal, Temporary};
@@ -166,6 +166,7 @@ fn is_time(name: &str) -> bool {
     matches!(
         name,
         "created"
+            | "last_used"
             | "due"
             | "oldest"
             | "next_attempt"

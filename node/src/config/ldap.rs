@@ -27,11 +27,13 @@ struct LdapTable {
     search_filter: Option<String>,
     search_login: Option<String>,
     search_password_file: Option<PathBuf>,
+    hash_attribute: Option<String>,
 }
 
+/// The setting `tls` of a directory.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum TlsSetting {
+pub(super) enum TlsSetting {
     #[default]
     Required,
     Off,
@@ -97,7 +99,11 @@ fn is_url(text: &str) -> bool {
 fn user(table: &LdapTable) -> Result<LdapUser, String> {
     let LdapTable { user, search_base, search_filter, search_login, search_password_file, .. } = table;
     let has_place = |text: &str| text.contains("{address}") || text.contains("{local}");
+    let hash_attribute = table.hash_attribute.clone();
     match (user, search_base, search_filter) {
+        (Some(_), ..) if hash_attribute.is_some() => {
+            Err("hash_attribute needs search_base and search_filter in place of user".into())
+        }
         (Some(user), None, None) if search_login.is_none() && search_password_file.is_none() => {
             match has_place(user) {
                 true => Ok(LdapUser::Name(user.clone())),
@@ -119,7 +125,7 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
                 (None, None) => None,
                 _ => return Err("search_login and search_password_file need each other".into()),
             };
-            Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader })
+            Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader, hash_attribute })
         }
         _ => {
             Err("set user, or search_base and search_filter: how users are named in the LDAP directory"

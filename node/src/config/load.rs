@@ -10,6 +10,7 @@ use super::oidc::OidcSection;
 use super::outbound_route::RouteSection;
 use super::sections::any_address;
 use super::settings::Config;
+use super::sql::SqlSection;
 use super::validate;
 
 impl Config {
@@ -69,7 +70,8 @@ impl Config {
         let paths = paths.into_iter().flatten().chain([&mut self.server.data]);
         let routes = self.outbound.route.iter_mut().flat_map(RouteSection::paths);
         let directories = self.login.ldap.iter_mut().flat_map(LdapSection::paths);
-        let directories = directories.chain(self.login.oidc.iter_mut().filter_map(OidcSection::path));
+        let directories = directories.chain(self.login.oidc.iter_mut().flat_map(OidcSection::paths));
+        let directories = directories.chain(self.login.sql.iter_mut().flat_map(SqlSection::paths));
         let paths = paths.chain(directories).chain(self.tls.paths()).chain(self.acme.paths());
         for path in paths
             .chain(self.bodies.paths())

@@ -2,7 +2,7 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`, `outbound_route`,
-//! `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `oidc`, `opentelemetry`, `audit` and `trace` (its sections), `load` (reads a
+//! `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (its sections), `load` (reads a
 //! file), `environment` (variables that replace settings), `validate` (ranges, combinations, warnings), `error`.
 
 mod acme;
@@ -24,6 +24,7 @@ mod reports;
 mod search;
 mod sections;
 mod settings;
+mod sql;
 mod standby;
 #[cfg(test)]
 mod tests;
@@ -54,6 +55,7 @@ pub use sections::{
     QueueSection, ServerSection, SmtpSection,
 };
 pub use settings::Config;
+pub use sql::SqlSection;
 pub use standby::StandbySection;
 pub use tls::{DomainCertificate, TlsSection};
 pub use trace::TraceSection;

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_gateway::login::IdentityProviderConfig;
+use sterna_gateway::login::{IdentityProviderConfig, IntrospectionConfig};
 use sterna_storage::types::DomainName;
 
 /// One checked table `[[login.oidc]]`.
@@ -23,6 +23,9 @@ struct OidcTable {
     #[serde(default = "email")]
     claim: String,
     authority: Option<PathBuf>,
+    client_id: Option<String>,
+    client_secret_file: Option<PathBuf>,
+    introspection_url: Option<String>,
 }
 
 fn email() -> String {
@@ -35,9 +38,15 @@ impl OidcSection {
         self.0.clone()
     }
 
-    /// Returns the path in the table.
-    pub(super) fn path(&mut self) -> Option<&mut PathBuf> {
-        self.0.authority.as_mut()
+    /// Returns the file with the client's secret, if there is one.
+    pub(super) fn secret_file(&self) -> Option<PathBuf> {
+        Some(self.0.introspection.as_ref()?.secret_file.clone())
+    }
+
+    /// Returns the paths in the table.
+    pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let secret = self.0.introspection.iter_mut().map(|client| &mut client.secret_file);
+        secret.chain(&mut self.0.authority)
     }
 }
 
@@ -45,7 +54,16 @@ impl TryFrom<OidcTable> for OidcSection {
     type Error = String;
 
     fn try_from(table: OidcTable) -> Result<Self, Self::Error> {
-        let OidcTable { issuer, audience, domains, claim, authority } = table;
+        let OidcTable {
+            issuer,
+            audience,
+            domains,
+            claim,
+            authority,
+            client_id,
+            client_secret_file,
+            introspection_url: url,
+        } = table;
         if !issuer.starts_with("https://") || issuer.len() == "https://".len() {
             return Err(format!("{issuer:?} is no issuer: write its URL as in the tokens, https://HOST/…"));
         }
@@ -56,6 +74,20 @@ impl TryFrom<OidcTable> for OidcSection {
                     .into(),
             );
         }
-        Ok(Self(IdentityProviderConfig { issuer, audience, domains, claim, authority }))
+        if url.as_ref().is_some_and(|url| !url.starts_with("https://")) {
+            return Err("introspection_url must begin with https://".into());
+        }
+        let introspection = match (client_id, client_secret_file, url) {
+            (Some(client_id), Some(secret_file), url) => {
+                Some(IntrospectionConfig { client_id, secret_file, url })
+            }
+            (None, None, None) => None,
+            _ => {
+                return Err(
+                    "to ask the provider about tokens, set both client_id and client_secret_file".into()
+                );
+            }
+        };
+        Ok(Self(IdentityProviderConfig { issuer, audience, domains, claim, authority, introspection }))
     }
 }

@@ -20,6 +20,7 @@ use super::ldap::LdapSection;
 use super::oidc::OidcSection;
 use super::opentelemetry::OpenTelemetrySection;
 use super::outbound_route::RouteSection;
+use super::sql::SqlSection;
 
 /// Returns the listen address for all interfaces.
 pub(super) fn any_address(port: u16) -> Vec<SocketAddr> {
@@ -305,6 +306,8 @@ pub struct LoginSection {
     pub scram: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
+    /// SQL databases with password hashes.
+    pub sql: Vec<SqlSection>,
     /// Identity providers for logins by token.
     pub oidc: Vec<OidcSection>,
 }
@@ -322,6 +325,7 @@ impl Default for LoginSection {
             cut_off_seconds: DirectoryConfig::default().stale_login_limit.as_secs(),
             scram: false,
             ldap: Vec::new(),
+            sql: Vec::new(),
             oidc: Vec::new(),
         }
     }
@@ -336,6 +340,7 @@ impl LoginSection {
             hash_passes: self.hash_passes,
             hash_threads: self.hash_threads,
             ldap: self.ldap.iter().map(LdapSection::ldap_config).collect(),
+            sql: self.sql.iter().map(SqlSection::sql_config).collect(),
             scram: self.scram,
             identity_providers: self.oidc.iter().map(OidcSection::provider_config).collect(),
         }

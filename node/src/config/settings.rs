@@ -14,6 +14,7 @@ use super::backup::BackupSection;
 use super::bodies::BodiesSection;
 use super::doctor::DoctorSection;
 use super::ldap::LdapSection;
+use super::oidc::OidcSection;
 use super::proxy_protocol::ProxyProtocolSection;
 use super::public::PublicSection;
 use super::push::PushSection;
@@ -24,6 +25,7 @@ use super::sections::{
     ManageSieveSection, MetadataEngine, MetadataSection, MonitoringSection, OutboundSection, Pop3Section,
     QueueSection, ServerSection, SmtpSection,
 };
+use super::sql::SqlSection;
 use super::standby::StandbySection;
 use super::tls::TlsSection;
 use super::trace::TraceSection;
@@ -161,6 +163,10 @@ impl Config {
         let routes = routes.map(|login| ("outbound.route.password_file", login.password_file));
         let directories = self.login.ldap.iter().filter_map(LdapSection::password_file);
         let directories = directories.map(|file| ("login.ldap.search_password_file", file));
+        let databases = self.login.sql.iter().filter_map(SqlSection::password_file);
+        let directories = directories.chain(databases.map(|file| ("login.sql.password_file", file)));
+        let providers = self.login.oidc.iter().filter_map(OidcSection::secret_file);
+        let directories = directories.chain(providers.map(|file| ("login.oidc.client_secret_file", file)));
         fixed.chain(standby).chain(routes).chain(directories).collect()
     }
 

@@ -137,7 +137,8 @@ impl Notifier {
     async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
         match one.credential {
             Credential::AppPassword(id) => {
-                Ok(self.context.directory.app_password(self.account, id).await?.is_none())
+                let password = self.context.directory.app_password(self.account, id).await?;
+                Ok(password.is_none_or(|password| password.restrictions.is_expired(Timestamp::now())))
             }
             other => {
                 Ok(account.is_some_and(|account| credential_mark(account, other) != one.credential_mark))

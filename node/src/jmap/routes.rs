@@ -21,8 +21,8 @@ use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sterna_gateway::login::LoginError;
 use sterna_gateway::login::sasl::{Accepted, Credentials, Mechanism, Proof};
+use sterna_gateway::login::{LoginError, Protocol};
 use sterna_gateway::net::Reservation;
 use sterna_gateway::smtp::Peer;
 use sterna_storage::Error;
@@ -109,8 +109,8 @@ async fn authenticate(
     if !is_secure(is_public, request.headers()) && !may_log_in_without_tls(&context, peer) {
         return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
     }
-    let verified = context.mail.authenticator.authenticate(&credentials, peer).await;
-    context.mail.authenticator.login_ended("jmap", peer, &verified);
+    let verified = context.mail.authenticator.authenticate(&credentials, peer, Protocol::Jmap).await;
+    context.mail.authenticator.login_ended(Protocol::Jmap, peer, &verified);
     match verified {
         Ok(Accepted::Continue(_)) => unauthorized(&context, "log in with a password or a token"),
         Ok(Accepted::Account(account, credential)) => {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use sterna_gateway::login::sasl::{Accepted, Credentials, NextChallenge};
 use sterna_gateway::login::session_validity::{self, SessionValidity};
-use sterna_gateway::login::{Authenticator, LoginError};
+use sterna_gateway::login::{Authenticator, LoginError, Protocol};
 use sterna_gateway::net::ip_network::Network;
 use sterna_gateway::net::{Connection, Drain, ServerTls};
 use sterna_storage::directory::{Account, Directory};
@@ -151,8 +151,9 @@ impl Driver {
     /// Verifies credentials; returns the next challenge if the SASL exchange is not complete.
     async fn log_in(&mut self, credentials: &Credentials) -> Result<Option<NextChallenge>, LoginRefusal> {
         let peer = self.connection.peer;
-        let verified = self.context.authenticator.authenticate(credentials, peer.ip()).await;
-        self.context.authenticator.login_ended("managesieve", peer.ip(), &verified);
+        let verified =
+            self.context.authenticator.authenticate(credentials, peer.ip(), Protocol::ManageSieve).await;
+        self.context.authenticator.login_ended(Protocol::ManageSieve, peer.ip(), &verified);
         let accepted = verified.map_err(|error| {
             tracing::info!(%peer, login = credentials.logged_login(), %error, "managesieve login refused");
             match error {

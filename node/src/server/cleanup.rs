@@ -1,5 +1,5 @@
-//! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, old results of
-//! operations, and old entries of the message trace and the audit log. Encrypts what earlier releases stored in plaintext.
+//! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases, old results
+//! of operations, and old entries of the message trace and the audit log. Encrypts what earlier releases stored in plaintext.
 
 use sterna_storage::counters::SharedCounters;
 use sterna_storage::observations::ObservationStore;
@@ -31,6 +31,7 @@ pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop:
             warn_of("deleted accounts", stop.run_until_cancelled(remove_accounts(&stores)).await);
             let remove = async { remove_domains(&stores, stores.directory_db.now().await?).await };
             warn_of("deleted domains", stop.run_until_cancelled(remove).await);
+            warn_of("expired aliases", stop.run_until_cancelled(remove_aliases(&stores)).await);
             let encrypt = stores.directory.encrypt_dkim_keys();
             warn_of("plaintext DKIM keys", stop.run_until_cancelled(encrypt).await);
             if trimmed.is_none_or(|last| last.elapsed() >= limits::OPERATIONS_TRIM_INTERVAL) {
@@ -40,6 +41,8 @@ pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop:
                     stores.mail_db.delete_expired_results(stores.mail_db.now().await?).await.map(drop)
                 };
                 warn_of("results of operations", stop.run_until_cancelled(trim).await);
+                let end = stores.directory.end_sessions_of_expired_app_passwords(Timestamp::now());
+                warn_of("expired app passwords", stop.run_until_cancelled(end).await);
                 let counters = SharedCounters::new(stores.mail_db.clone());
                 warn_of("shared counters", stop.run_until_cancelled(counters.delete_expired()).await);
                 let policies = PolicyCache::new(stores.mail_db.clone());
@@ -80,6 +83,14 @@ async fn trim_trace(stores: &Stores, kept: Retention) -> Result<()> {
     if expired.by_size > 0 {
         let (hours, octets) = (PERIOD_HOURS * expired.by_size, kept.octets);
         tracing::warn!(hours, octets, "message trace larger than trace.octets, oldest hours deleted early");
+    }
+    Ok(())
+}
+
+async fn remove_aliases(stores: &Stores) -> Result<()> {
+    let aliases = stores.directory.delete_expired_aliases(stores.directory_db.now().await?).await?;
+    if aliases > 0 {
+        tracing::info!(aliases, "expired personal aliases deleted");
     }
     Ok(())
 }

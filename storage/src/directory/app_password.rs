@@ -1,5 +1,6 @@
 //! Further passwords of an account, one for each program. They are random and long, so that a plain hash protects them.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::account::check_exists;
@@ -8,15 +9,16 @@ use super::keys;
 use super::model::ScramKeys;
 use super::records::AccountRecord;
 use super::store::{Directory, encode_bounded};
-use crate::kv::RangeOptions;
 use crate::kv::record::Record;
+use crate::kv::{RangeOptions, Transaction};
 use crate::types::{AccountId, Timestamp};
 use crate::{Error, Result, limits};
 
 /// A password of one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password.
+    /// Hash of the password. That of a restricted one is computed in another way, so that releases without
+    /// restrictions do not find it.
     pub id: [u8; 16],
     /// Name that its owner has chosen, such as that of a phone.
     pub name: String,
@@ -26,6 +28,29 @@ pub struct AppPassword {
     pub last_used: Option<Timestamp>,
     /// Keys that verify it by SCRAM; none if it is older than these and was not used since.
     pub scram: Option<ScramKeys>,
+    /// Where and how long it works.
+    pub restrictions: Restrictions,
+}
+
+/// Where and how long an app password works. The default: everywhere, until it is deleted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Restrictions {
+    /// Names of the only protocols in which it works; empty: all.
+    pub protocols: Vec<String>,
+    /// When it stops working, by the wall clock.
+    pub expires: Option<Timestamp>,
+}
+
+impl Restrictions {
+    /// Returns whether nothing is restricted.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns whether the password has expired.
+    pub fn is_expired(&self, now: Timestamp) -> bool {
+        self.expires.is_some_and(|expires| expires <= now)
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -36,6 +61,23 @@ pub(super) struct AppPasswordRecord {
     last_used: Option<Timestamp>,
     #[serde(default)]
     scram: Option<ScramKeys>,
+    #[serde(default)]
+    protocols: Vec<String>,
+    #[serde(default)]
+    expires: Option<Timestamp>,
+    /// In place of `scram` if there are restrictions: releases without them would accept those keys everywhere.
+    #[serde(default)]
+    restricted_scram: Option<ScramKeys>,
+    /// Whether the account's sessions were ended after the expiry.
+    #[serde(default)]
+    sessions_ended: bool,
+}
+
+impl AppPasswordRecord {
+    fn scram_keys(&mut self) -> &mut Option<ScramKeys> {
+        let is_restricted = !self.protocols.is_empty() || self.expires.is_some();
+        if is_restricted { &mut self.restricted_scram } else { &mut self.scram }
+    }
 }
 
 impl Record for AppPasswordRecord {
@@ -44,15 +86,30 @@ impl Record for AppPasswordRecord {
 
 impl From<&AppPassword> for AppPasswordRecord {
     fn from(password: &AppPassword) -> Self {
-        let AppPassword { id, name, created, last_used, scram } = password.clone();
-        Self { id, name, created, last_used, scram }
+        let AppPassword { id, name, created, last_used, scram: keys, restrictions } = password.clone();
+        let Restrictions { protocols, expires } = restrictions;
+        let (scram, restricted_scram, sessions_ended) = (None, None, false);
+        let mut record = Self {
+            id,
+            name,
+            created,
+            last_used,
+            scram,
+            protocols,
+            expires,
+            restricted_scram,
+            sessions_ended,
+        };
+        *record.scram_keys() = keys;
+        record
     }
 }
 
 impl From<AppPasswordRecord> for AppPassword {
-    fn from(record: AppPasswordRecord) -> Self {
-        let AppPasswordRecord { id, name, created, last_used, scram } = record;
-        Self { id, name, created, last_used, scram }
+    fn from(mut record: AppPasswordRecord) -> Self {
+        let scram = record.scram_keys().take();
+        let AppPasswordRecord { id, name, created, last_used, protocols, expires, .. } = record;
+        Self { id, name, created, last_used, scram, restrictions: Restrictions { protocols, expires } }
     }
 }
 
@@ -88,7 +145,7 @@ impl Directory {
     pub async fn app_passwords(&self, account: AccountId) -> Result<Vec<AppPassword>> {
         let range = keys::app_passwords(account);
         let stored = self.uncached_source().values(range, limits::APP_PASSWORDS).await?;
-        let read = |value: &bytes::Bytes| AppPasswordRecord::decode(value).map(AppPassword::from);
+        let read = |value: &Bytes| AppPasswordRecord::decode(value).map(AppPassword::from);
         let mut passwords: Vec<AppPassword> = stored.iter().map(read).collect::<Result<_>>()?;
         passwords.sort_by_key(|password| password.created);
         Ok(passwords)
@@ -101,22 +158,56 @@ impl Directory {
         value.map(|value| AppPasswordRecord::decode(&value).map(Into::into)).transpose()
     }
 
-    /// Returns whether all app passwords can be verified by SCRAM.
+    /// Returns whether all app passwords that still work can be verified by SCRAM.
     pub(super) async fn all_app_passwords_have_scram_keys(&self) -> Result<bool> {
+        let lacks_keys =
+            |record: &mut AppPasswordRecord| record.scram_keys().is_none() && !record.sessions_ended;
+        Ok(self.next_app_password(None, lacks_keys).await?.is_none())
+    }
+
+    /// Ends the open sessions of each account with an app password that has expired by `now`, once for each password.
+    /// Programs with other passwords log in again.
+    pub async fn end_sessions_of_expired_app_passwords(&self, now: Timestamp) -> Result<()> {
+        let is_due = |record: &mut AppPasswordRecord| {
+            !record.sessions_ended && record.expires.is_some_and(|expires| expires <= now)
+        };
         let mut after = None;
+        while let Some(key) = self.next_app_password(after, is_due).await? {
+            let account = keys::read_app_password_owner(&key)?;
+            self.change(async |tx| {
+                let Some(value) = tx.get(&key).await? else { return Ok(Vec::new()) };
+                let mut record = AppPasswordRecord::decode(&value)?;
+                if std::mem::replace(&mut record.sessions_ended, true) {
+                    return Ok(Vec::new());
+                }
+                tx.set(key.clone(), record.encode());
+                end_sessions(tx, account).await
+            })
+            .await?;
+            after = Some(key);
+        }
+        Ok(())
+    }
+
+    /// Returns the key of the first wanted app password after that key, of any account.
+    async fn next_app_password(
+        &self,
+        mut after: Option<Bytes>,
+        is_wanted: impl Fn(&mut AppPasswordRecord) -> bool,
+    ) -> Result<Option<Bytes>> {
         loop {
             let mut tx = self.shared.database.begin();
             let options =
                 RangeOptions { limit: Some(limits::DIRECTORY_PAGE_ITEMS), ..RangeOptions::SNAPSHOT };
             let page = tx.range(keys::all_app_passwords(after), options).collect().await?;
-            for (_, value) in &page {
-                if AppPasswordRecord::decode(value)?.scram.is_none() {
-                    return Ok(false);
+            for (key, value) in &page {
+                if is_wanted(&mut AppPasswordRecord::decode(value)?) {
+                    return Ok(Some(key.clone()));
                 }
             }
             match page.last() {
                 Some((key, _)) => after = Some(key.clone()),
-                None => return Ok(true),
+                None => return Ok(None),
             }
         }
     }
@@ -134,7 +225,9 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             let Some(value) = tx.get(&key).await? else { return Ok(()) };
             let mut record = AppPasswordRecord { last_used: Some(at), ..AppPasswordRecord::decode(&value)? };
-            record.scram = record.scram.or_else(|| scram.clone());
+            if record.scram_keys().is_none() {
+                record.scram_keys().clone_from(&scram);
+            }
             tx.set(key.clone(), record.encode());
             Ok(())
         });
@@ -146,16 +239,59 @@ impl Directory {
     pub async fn delete_app_password(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         self.change(async |tx| {
             let key = keys::app_password(account, id);
-            let value = tx.get(&keys::account(account)).await?;
-            let (Some(value), Some(_)) = (value, tx.get(&key).await?) else {
+            if tx.get(&key).await?.is_none() {
                 return Err(Error::NotFound("this app password".into()));
-            };
-            let mut record = AccountRecord::decode(&value)?;
-            record.end_sessions();
+            }
             tx.clear(key);
-            tx.set(keys::account(account), record.encode());
-            change_log::append(tx, vec![CacheKey::Account(account)]).await
+            end_sessions(tx, account).await
         })
         .await
+    }
+}
+
+async fn end_sessions(tx: &mut Transaction, account: AccountId) -> Result<Vec<CacheKey>> {
+    let Some(value) = tx.get(&keys::account(account)).await? else { return Ok(Vec::new()) };
+    let mut record = AccountRecord::decode(&value)?;
+    record.end_sessions();
+    tx.set(keys::account(account), record.encode());
+    change_log::append(tx, vec![CacheKey::Account(account)]).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::ScramVerifier;
+    use crate::kv::{Database, MemoryEngine};
+    use crate::types::Secret;
+
+    /// The record of releases without restrictions.
+    #[derive(Serialize, Deserialize)]
+    struct OlderRecord {
+        id: [u8; 16],
+        name: String,
+        created: Timestamp,
+        last_used: Option<Timestamp>,
+        scram: Option<ScramKeys>,
+    }
+
+    impl Record for OlderRecord {
+        const VERSION: u8 = 1;
+    }
+
+    #[tokio::test]
+    async fn older_releases_see_no_keys_of_restricted_passwords() {
+        let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
+        let directory = directory.with_cluster_key(Secret::new([7; 32]));
+        let verifier = ScramVerifier { iterations: 4096, keys: Secret::new([1; 64]) };
+        let scram = directory.seal_scram_keys(&"ann@a.example".parse().expect("address"), b"id", &verifier);
+        let (name, created) = ("Phone".to_owned(), Timestamp::from_millis(1));
+        let restrictions = Restrictions::default();
+        let mut password = AppPassword { id: [1; 16], name, created, last_used: None, scram, restrictions };
+        for expires in [None, Some(created)] {
+            password.restrictions.expires = expires;
+            let stored = AppPasswordRecord::from(&password).encode();
+            assert_eq!(OlderRecord::decode(&stored).expect("readable").scram.is_some(), expires.is_none());
+            assert_eq!(AppPassword::from(AppPasswordRecord::decode(&stored).expect("readable")), password);
+        }
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::model::{ScriptOwner, ScriptStage};
 use crate::kv::{KeyRange, KeyReader, KeyWriter};
-use crate::types::{AccountId, Address, DomainId, DomainName};
+use crate::types::{AccountId, Address, DomainId, DomainName, Timestamp};
 use crate::{Error, Result};
 
 const SUBSPACE: u8 = b'd';
@@ -37,6 +37,9 @@ const GROUP_MEMBER: u8 = b'G';
 const GROUP_TOKEN: u8 = b'h';
 const HELD: u8 = b'H';
 const FORMER_ADDRESS: u8 = b'R';
+const PERSONAL_ALIAS: u8 = b'u';
+const OWNED_ALIAS: u8 = b'U';
+const ALIAS_EXPIRY: u8 = b'z';
 
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
@@ -228,6 +231,11 @@ pub(super) fn app_password(account: AccountId, id: [u8; 16]) -> Bytes {
     writer(APP_PASSWORD).u64(account.0).fixed(&id).finish()
 }
 
+/// Reads the account from the key of an app password.
+pub(super) fn read_app_password_owner(key: &[u8]) -> Result<AccountId> {
+    Ok(AccountId(reader(key, APP_PASSWORD)?.u64()?))
+}
+
 /// The app passwords of an account.
 pub(super) fn app_passwords(account: AccountId) -> KeyRange {
     rest_of(writer(APP_PASSWORD).u64(account.0).finish(), None)
@@ -266,6 +274,40 @@ pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
 /// All such addresses of an account.
 pub(super) fn former_addresses(account: AccountId) -> KeyRange {
     rest_of(writer(FORMER_ADDRESS).u64(account.0).finish(), None)
+}
+
+/// Owner and expiry of a personal alias.
+pub(super) fn personal_alias(domain: DomainId, address: &Address) -> Bytes {
+    writer(PERSONAL_ALIAS).u64(domain.0).text(&folded(address.local_part())).finish()
+}
+
+/// All such keys of a domain.
+pub(super) fn personal_aliases(domain: DomainId) -> KeyRange {
+    rest_of(writer(PERSONAL_ALIAS).u64(domain.0).finish(), None)
+}
+
+/// Lists a personal alias by its owner.
+pub(super) fn owned_alias(owner: AccountId, address: &Address) -> Bytes {
+    writer(OWNED_ALIAS).u64(owner.0).text(&folded(address.local_part())).finish()
+}
+
+/// All such keys of an account.
+pub(super) fn owned_aliases(owner: AccountId) -> KeyRange {
+    rest_of(writer(OWNED_ALIAS).u64(owner.0).finish(), None)
+}
+
+/// Lists a personal alias by its expiry.
+pub(super) fn alias_expiry(due: Timestamp, domain: DomainId, address: &Address) -> Bytes {
+    let due = due.as_millis().max(0) as u64;
+    writer(ALIAS_EXPIRY).u64(due).u64(domain.0).text(&folded(address.local_part())).finish()
+}
+
+/// All such keys up to and including this time.
+pub(super) fn aliases_expired_at(now: Timestamp) -> KeyRange {
+    KeyRange::new(
+        writer(ALIAS_EXPIRY).finish(),
+        writer(ALIAS_EXPIRY).u64(now.as_millis().max(0) as u64 + 1).finish(),
+    )
 }
 
 /// A group's record.

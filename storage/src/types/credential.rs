@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The secret of a login. Stored: new variants need a new form of the records that contain it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Credential {
-    /// The account's own password, also one in LDAP.
+    /// The account's own password, also one in LDAP or SQL.
     Password,
     /// The temporary password that an administrator has set.
     TemporaryPassword,

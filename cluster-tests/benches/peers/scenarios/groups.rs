@@ -3,8 +3,8 @@
 use anyhow::Result;
 
 use super::{
-    BenchContext, append, checks, cluster, cold, config, crowd, directory, disk, fetch, fill, idle, memory,
-    million, outgoing, queue, search, smtp, store, written,
+    BenchContext, append, attack, checks, cluster, cold, config, crowd, directory, disk, fetch, fill, folder,
+    idle, memory, million, outgoing, queue, search, smtp, store, written,
 };
 
 /// Figures that are measured together.
@@ -23,7 +23,7 @@ const BOTH: &[&str] = &["maildir", "sdbox", "sterna"];
 
 /// All groups, in the order in which they are measured. `rss` measures memory after the loads since the last
 /// restart, which is in `cluster`.
-pub(crate) const GROUPS: [Group; 18] = [
+pub(crate) const GROUPS: [Group; 20] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "sterna"], memory::measure),
     Group { needs_mailboxes: true, ..group("fetch", BOTH, measure_fetch) },
@@ -39,7 +39,9 @@ pub(crate) const GROUPS: [Group; 18] = [
     group("written", &["sdbox", "sterna"], written::measure),
     group("rss", &["sterna"], memory::measure_loaded),
     group("crowd", &["sterna"], crowd::measure),
+    group("attack", &["sterna"], attack::measure),
     group("queue", &["sterna"], queue::measure),
+    Group { needs_mailboxes: true, ..group("folder", &["sterna"], folder::measure) },
     group("million", &["sterna"], million::measure),
     group("directory", &["sterna"], directory::measure),
 ];

@@ -1,6 +1,7 @@
 //! The measurements, in groups that the option `--rows` selects.
 
 mod append;
+mod attack;
 mod checks;
 mod cluster;
 mod cold;
@@ -11,6 +12,7 @@ mod directory;
 mod disk;
 mod fetch;
 mod fill;
+mod folder;
 mod groups;
 mod idle;
 mod memory;

@@ -13,7 +13,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer};
 use super::target::{Ports, Server, address};
 use crate::client::workers::run_workers;
 
-/// Argon2id hash of the password, with the lowest cost. No figure measures logins, and the other servers
+/// Argon2id hash of the password, with the lowest cost. The first login replaces it. The other servers
 /// compare plaintext passwords.
 pub(crate) const PASSWORD_HASH: &str =
     "$argon2id$v=19$m=64,t=1,p=1$U3Rlcm5hQmVuY2htYXJrcw$hcqpOuNhyLepn10OT/JLVv87tJu18iNz1Hdk44BZmdA";
@@ -58,7 +58,7 @@ pub(super) fn default_options() -> Options {
 }
 
 /// Creates the users through the admin API.
-pub(super) fn create_users(sterna: &TestServer, users: usize) -> Result<()> {
+pub(crate) fn create_users(sterna: &TestServer, users: usize) -> Result<()> {
     let token = fs::read_to_string(sterna.data().join("admin.token"))?;
     let port = sterna.port(Service::Http);
     let creators = (0..CREATORS).map(|_| Ok(TcpStream::connect((Ipv4Addr::LOCALHOST, port))?));
@@ -147,7 +147,7 @@ impl Server for SternaServer {
 }
 
 /// Shuts a node down and starts it again. Returns how long the start took.
-pub(super) fn restart(sterna: &mut TestServer) -> Result<Duration> {
+pub(crate) fn restart(sterna: &mut TestServer) -> Result<Duration> {
     sterna.terminate();
     let status = sterna.wait();
     if !status.success() {

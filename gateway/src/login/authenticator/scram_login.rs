@@ -15,6 +15,7 @@ use super::{Authenticator, LoginError, Shared, VerifiedPassword, unavailable};
 use crate::limits;
 use crate::login::app_password;
 use crate::login::password::{PasswordError, normalize};
+use crate::login::protocol::Protocol;
 use crate::login::sasl::{Accepted, Exchange};
 use crate::login::scram::{self, Challenge, ClientProof, Request, StoredPassword};
 use crate::login::throttle::{Decision, Verification};
@@ -41,9 +42,9 @@ impl Authenticator {
     /// Checks now whether SCRAM can be offered: only if it works for all passwords, since a client that fails with it
     /// does not try another mechanism. `known` is an account without keys that the last check has found.
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
-        let is_ready = match self.shared.ldap.is_empty() {
+        let is_ready = match self.shared.external.is_empty() {
             true => self.shared.directory.has_all_scram_keys(known).await,
-            // Only the LDAP server can check those passwords, and it needs them.
+            // An LDAP server or a foreign hash needs the password itself.
             false => Ok(false),
         };
         match is_ready {
@@ -74,7 +75,12 @@ impl Authenticator {
     }
 
     /// Returns what follows a client's message. An unknown account gets a salt as any other one.
-    pub(super) async fn scram(&self, request: &Request, source: IpAddr) -> Result<Accepted, LoginError> {
+    pub(super) async fn scram(
+        &self,
+        request: &Request,
+        source: IpAddr,
+        protocol: Protocol,
+    ) -> Result<Accepted, LoginError> {
         match request {
             Request::First(first) => {
                 if first.login.len() > limits::LOGIN_OCTETS {
@@ -88,7 +94,7 @@ impl Authenticator {
             }
             Request::Proof(proof) => {
                 let (account, credential, signature) =
-                    self.in_equal_time(self.verify_proof(proof, source)).await?;
+                    self.in_equal_time(self.verify_proof(proof, source, protocol)).await?;
                 self.check_authorization(&account, proof.authorization_id.as_deref()).await?;
                 Ok(Accepted::Continue(Exchange::scram_signature(
                     &proof.login,
@@ -105,6 +111,7 @@ impl Authenticator {
         &self,
         proof: &ClientProof,
         source: IpAddr,
+        protocol: Protocol,
     ) -> Result<(Arc<Account>, Credential, String), LoginError> {
         let shared = &self.shared;
         let account = shared.directory.account_by_login(&proof.login).await.map_err(unavailable)?;
@@ -117,6 +124,7 @@ impl Authenticator {
                 Some((password, signature))
             });
             if let Some((password, signature)) = right {
+                app_password::check_restrictions(account, &password, protocol)?;
                 app_password::record_use(&shared.directory, account.id, &password, None);
                 return Ok((account.clone(), Credential::AppPassword(password.id), signature));
             }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use sterna_gateway::login::Protocol;
 use sterna_storage::mailstore::{MailboxName, Rights};
 use sterna_storage::types::{Address, DomainName};
 
@@ -81,6 +82,8 @@ pub enum AccountCommand {
     Role(RoleArguments),
     /// List, create or delete tokens, with which programs use the admin API in the name of an administrator
     Token(TokenArgs),
+    /// List, create or delete app passwords: further passwords of an account, each for one phone or program
+    AppPassword(AppPasswordArgs),
     /// List or end the sessions of an account in browsers, or disconnect all its devices
     Sessions(SessionsArgs),
     /// List the logins of an account's mail programs in the last 30 days
@@ -160,6 +163,25 @@ pub struct TokenArgs {
     pub remove: Option<String>,
 }
 
+/// `sterna account app-password`
+#[derive(Debug, Args)]
+pub struct AppPasswordArgs {
+    /// Address of the account
+    pub address: Address,
+    /// Create an app password with this name, and print it
+    #[arg(long, value_name = "NAME", conflicts_with = "remove")]
+    pub add: Option<String>,
+    /// Let it work only in these protocols: imap, pop3, smtp, managesieve, jmap
+    #[arg(long, requires = "add", value_delimiter = ',', value_name = "PROTOCOL,…")]
+    pub protocols: Option<Vec<Protocol>>,
+    /// Days for which it works. Default: until it is deleted
+    #[arg(long, requires = "add")]
+    pub days: Option<u32>,
+    /// Delete the app password with this id
+    #[arg(long, value_name = "ID")]
+    pub remove: Option<String>,
+}
+
 /// `sterna account sessions`
 #[derive(Debug, Args)]
 pub struct SessionsArgs {
@@ -203,6 +225,12 @@ pub struct RoleArguments {
     /// Let it administer these domains, with their accounts and aliases
     #[arg(long, requires = "address", num_args = 1.., value_delimiter = ',', value_name = "DOMAIN")]
     pub domains: Vec<DomainName>,
+    /// Let it set passwords and forwardings of other accounts, and so read their mail. A new role has this right
+    #[arg(long, requires = "address", conflicts_with_all = ["no_mail_access", "none"])]
+    pub mail_access: bool,
+    /// Take that right away, or create the role without it
+    #[arg(long, requires = "address", conflicts_with = "none")]
+    pub no_mail_access: bool,
     /// Take its role away
     #[arg(long, requires = "address", conflicts_with = "domains")]
     pub none: bool,

@@ -28,6 +28,7 @@ const ADMINISTRATOR_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),
     ("SERVER", |item| cell(&item["role"], "server")),
     ("DOMAINS", |item| cell(&item["role"], "domains")),
+    ("MAIL ACCESS", |item| cell(&item["role"], "mail_access")),
 ];
 
 const TOKEN_COLUMNS: &[Column] = &[
@@ -87,6 +88,7 @@ impl ApiCommands {
                 self.set_temporary_password(&address, remove).await
             }
             AccountCommand::Role(arguments) => self.role(arguments).await,
+            AccountCommand::AppPassword(arguments) => self.app_passwords(arguments).await,
             AccountCommand::Token(arguments) => self.api_token(arguments).await,
             AccountCommand::Sessions(arguments) => self.sessions(arguments).await,
             AccountCommand::Logins { address } => self.logins(&address).await,
@@ -114,16 +116,24 @@ impl ApiCommands {
     }
 
     async fn role(&self, arguments: RoleArguments) -> anyhow::Result<()> {
-        let RoleArguments { address, whole_server: server, domains, none } = arguments;
+        let RoleArguments { address, whole_server: server, domains, mail_access, no_mail_access, none } =
+            arguments;
         let Some(address) = address else {
             let administrators = self.client.list_all("/administrators").await?;
             return Ok(self.output.table(&administrators, ADMINISTRATOR_COLUMNS)?);
         };
         let path = format!("{}/role", at_account(&address));
-        if !server && !none && domains.is_empty() {
-            return Ok(self.output.value(&self.client.get(&path).await?)?);
+        let mut role = RoleView { server, domains, mail_access: switch(mail_access, no_mail_access) };
+        if !server && !none && role.domains.is_empty() {
+            let present = self.client.get(&path).await?;
+            if role.mail_access.is_none() {
+                return Ok(self.output.value(&present)?);
+            }
+            role = RoleView { mail_access: role.mail_access, ..serde_json::from_value(present)? };
+            if !role.server && role.domains.is_empty() {
+                anyhow::bail!("{address} has no role: add --domains or --whole-server");
+            }
         }
-        let role = RoleView { server, domains };
         let changed = self.client.call(Method::PUT, &path, Some(&role)).await?;
         self.changed(&format!("The role of {address} is changed."), &changed)
     }

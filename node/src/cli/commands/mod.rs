@@ -2,6 +2,7 @@
 
 pub(in crate::cli) mod account;
 pub(in crate::cli) mod alias;
+mod app_passwords;
 pub(in crate::cli) mod audit;
 pub(in crate::cli) mod backup;
 pub(in crate::cli) mod bodies;

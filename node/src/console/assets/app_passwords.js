@@ -4,7 +4,27 @@ import { get, path, post, remove } from './api.js';
 import { fill, h } from './dom.js';
 import { ago, date } from './format.js';
 import { t } from './i18n.js';
-import { button, card, cardTitle, changed, confirm, dialog, field, pages, showSecret, table } from './ui.js';
+import { badge, button, card, cardTitle, changed, checkbox, choice, confirm, dialog, field, pages, showSecret, table } from './ui.js';
+
+const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
+
+/** Where and how long a password works. */
+function scope({ protocols, expires }) {
+  const names = protocols ? protocols.map((name) => PROTOCOLS[name] ?? name).join(', ') : t('All protocols');
+  if (!expires) return names;
+  return [names, h('span', { class: 'sub' }, expires <= Date.now() ? badge(t('Expired'), 'bad') : t('until {date}', { date: date(expires) }))];
+}
+
+/** The fields of a new password. */
+function newPassword() {
+  const uses = { imap: t('read mail'), pop3: t('download mail'), smtp: t('send mail'), managesieve: t('change rules'), jmap: t('read and send mail') };
+  const times = [30, 90, 365].map((days) => [days, t('After {days} days', { days })]);
+  return [
+    field(t('Name'), h('input', { name: 'name', required: true, placeholder: t('My phone') })),
+    h('div', { role: 'group', 'aria-label': t('Works for') }, Object.entries(PROTOCOLS).map(([key, name]) => checkbox(`${name}: ${uses[key]}`, key, true))),
+    field(t('Expires'), choice('days', [['', t('Never')], ...times])),
+  ];
+}
 
 /** A card with the app passwords of an account. Only the account itself can create some. */
 export function appPasswords(address, isOwn) {
@@ -12,6 +32,7 @@ export function appPasswords(address, isOwn) {
     load: () => get(path(['accounts', address, 'app-passwords'])),
     show: (items) => table([
       [t('Name'), (one) => [one.name, h('span', { class: 'sub' }, t('created {date}', { date: date(one.created) }))]],
+      [t('Works for'), scope],
       [t('Last use'), (one) => (one.last_used ? ago(one.last_used) : t('never'))],
       ['', (one) => button(t('Delete'), () => drop(one), 'plain danger'), 'actions'],
     ], items, t('App passwords')),
@@ -29,9 +50,13 @@ export function appPasswords(address, isOwn) {
   });
   const create = () => dialog({
     title: t('Create an app password'),
-    content: field(t('Name'), h('input', { name: 'name', required: true, placeholder: t('My phone') })),
-    submit: async ({ name }) => {
-      const made = await post(path(['accounts', address, 'app-passwords']), { name });
+    content: newPassword(),
+    submit: async ({ name, days, ...chosen }) => {
+      const all = Object.keys(PROTOCOLS);
+      const protocols = all.filter((key) => chosen[key]);
+      if (!protocols.length) throw new Error(t('Choose at least one protocol.'));
+      const limits = { protocols: protocols.length < all.length ? protocols : undefined, days: days ? Number(days) : undefined };
+      const made = await post(path(['accounts', address, 'app-passwords']), { name, ...limits });
       fill(content, list());
       showSecret(name, t('Enter this password in the program. It is not shown again.'), made.password);
     },

@@ -1,8 +1,11 @@
 //! Handlers for the passwords of single programs.
 
+use std::time::Duration;
+
 use axum::Json;
-use sterna_gateway::login::app_password::{generate, hash};
-use sterna_storage::directory::AppPassword;
+use sterna_gateway::login::Protocol;
+use sterna_gateway::login::app_password::{self, generate};
+use sterna_storage::directory::{AppPassword, Restrictions};
 use sterna_storage::types::{Address, Timestamp};
 
 use super::account::load_or_404;
@@ -13,6 +16,7 @@ use crate::http::state::Context;
 use crate::http::types::{
     AppPasswordView, Empty, NewAppPasswordReply, NewAppPasswordView, Page, WithPropagation, shown_id,
 };
+use crate::limits;
 
 pub(in crate::http) async fn list(
     admin: Context,
@@ -30,13 +34,32 @@ pub(in crate::http) async fn create(
     given: ApiJson<NewAppPasswordView>,
 ) -> ApiResult<Created<NewAppPasswordReply>> {
     let account = load_or_404(&admin, &address.0).await?;
-    let password = generate();
-    let id = hash(&password).ok_or_else(|| ApiError::internal("a generated app password is not valid"))?;
+    let (password, created) = (generate(), Timestamp::now());
+    let restrictions = restrictions(&given.0, created)?;
+    let id = app_password::id(&password, &restrictions)
+        .ok_or_else(|| ApiError::internal("a generated app password is not valid"))?;
     let scram = admin.authenticator.app_password_keys(&account.address, &password, id).await;
-    let new = AppPassword { id, name: given.0.name, created: Timestamp::now(), last_used: None, scram };
+    let new = AppPassword { id, name: given.0.name, created, last_used: None, scram, restrictions };
     admin.directory.put_app_password(account.id, &new).await?;
     tracing::info!(account = %account.address, name = new.name, "app password created");
     Ok(Created(Json(NewAppPasswordReply { password: password.expose().clone(), view: new.into() })))
+}
+
+fn restrictions(new: &NewAppPasswordView, created: Timestamp) -> ApiResult<Restrictions> {
+    if new.protocols.as_ref().is_some_and(Vec::is_empty) {
+        return Err(ApiError::invalid("protocols: name at least one").in_field("protocols"));
+    }
+    if new.days.is_some_and(|days| !(1..=limits::APP_PASSWORD_MAX_DAYS).contains(&days)) {
+        return Err(
+            ApiError::invalid(format!("days: from 1 to {}", limits::APP_PASSWORD_MAX_DAYS)).in_field("days")
+        );
+    }
+    let named = new.protocols.as_deref().unwrap_or_default();
+    let protocols = Protocol::ALL.into_iter().filter(|protocol| named.contains(protocol));
+    Ok(Restrictions {
+        protocols: protocols.map(|protocol| protocol.name().to_owned()).collect(),
+        expires: new.days.map(|days| created.plus(Duration::from_hours(24) * days)),
+    })
 }
 
 pub(in crate::http) async fn delete(

@@ -141,7 +141,12 @@ async fn codes_work_once_and_lock_after_failures() {
     let password = Secret::new(PASSWORD.to_owned());
     let verify = async || {
         let source = "192.0.2.1".parse().expect("an address");
-        server.admin.authenticator.verify("user@a.example", &password, source).await.map(drop)
+        server
+            .admin
+            .authenticator
+            .verify("user@a.example", &password, source, sterna_gateway::login::Protocol::Imap)
+            .await
+            .map(drop)
     };
     assert_eq!(verify().await, Err(sterna_gateway::login::LoginError::AppPasswordNeeded), "in mail programs");
     for _ in 0..4 {

@@ -1,5 +1,6 @@
 //! Sessions, recent logins and the settings for mail programs.
 
+use sterna_gateway::login::Protocol;
 use sterna_gateway::login::sasl::{Credentials, Proof};
 
 use super::roles::{PASSWORD, Session};
@@ -44,10 +45,16 @@ async fn recent_logins_name_their_app_password() {
     let made = server.ok(Method::POST, &format!("{USER}/app-passwords"), json!({ "name": "Phone" })).await;
     let (authenticator, source) = (&server.admin.authenticator, "192.0.2.1".parse().expect("an address"));
     let of_phone = made["password"].as_str().expect("text");
-    for (protocol, password) in [("imap", of_phone), ("smtp", PASSWORD), ("pop3", "wrong")] {
+    for (protocol, password) in
+        [(Protocol::Imap, of_phone), (Protocol::Smtp, PASSWORD), (Protocol::Pop3, "wrong")]
+    {
         let proof = Proof::Password(Secret::new(password.to_owned()));
         let credentials = Credentials { authorization_id: None, login: "user@a.example".into(), proof };
-        authenticator.login_ended(protocol, source, &authenticator.authenticate(&credentials, source).await);
+        authenticator.login_ended(
+            protocol,
+            source,
+            &authenticator.authenticate(&credentials, source, protocol).await,
+        );
     }
     let list = async || {
         let page = server.ok(Method::GET, &format!("{USER}/logins"), Value::Null).await;
@@ -85,4 +92,22 @@ async fn setup_without_public_port_has_no_link() {
     let fields = ["login", "host_name", "imaps_port", "profile_signed", "profile_url", "profile_image"];
     let expected = json!(["user@a.example", "mx.example.net", 993, false, null, null]);
     assert_eq!(fields.iter().map(|name| setup[name].clone()).collect::<Value>(), expected);
+}
+
+#[tokio::test]
+async fn app_passwords_show_their_restrictions() {
+    let (server, path) = (Server::with_roles().await, format!("{USER}/app-passwords"));
+    let new = json!({ "name": "Scanner", "protocols": ["smtp", "imap", "smtp"], "days": 2 });
+    let made = server.ok(Method::POST, &path, new).await;
+    assert_eq!(made["protocols"], json!(["imap", "smtp"]));
+    let time = |name: &str| made[name].as_i64().expect("a time");
+    assert_eq!(time("expires") - time("created"), 2 * 86_400_000);
+    let made = server.ok(Method::POST, &path, json!({ "name": "Phone" })).await;
+    assert_eq!((&made["protocols"], &made["expires"]), (&Value::Null, &Value::Null));
+    for (field, wrong) in
+        [("protocols", json!([])), ("protocols", json!(["http"])), ("days", json!(0)), ("days", json!(3661))]
+    {
+        let (status, answer) = server.call(Method::POST, &path, json!({ "name": "x", field: wrong })).await;
+        assert!(status.is_client_error() && answer.to_string().contains(field), "{status} {answer}");
+    }
 }

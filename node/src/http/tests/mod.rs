@@ -1,11 +1,16 @@
 //! Tests of the API over a real socket.
 
 mod audit;
+mod bad_input;
 mod checks;
 mod cluster;
 mod devices;
+mod entity_tags;
 mod hold;
+mod lists;
+mod mail_access;
 mod openapi;
+mod problems;
 mod roles;
 
 use std::net::{TcpListener, UdpSocket};
@@ -13,13 +18,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::{Method, Request, StatusCode};
+use hyper::{HeaderMap, Method, Request, StatusCode};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
 use sterna_gateway::dns::DnsConfig;
-use sterna_gateway::login::{Authenticator, LoginConfig};
+use sterna_gateway::login::{Authenticator, LoginConfig, Protocol};
 use sterna_gateway::net::{ConnectionLimits, Drain, Listener, MemoryBudget, TlsMode};
 use sterna_gateway::trace::Trace;
 use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
@@ -137,16 +142,42 @@ impl Server {
         token: Option<&str>,
         body: String,
     ) -> (StatusCode, String) {
-        let mut request = Request::builder().method(method).uri(format!("{}{path}", self.base));
-        if let Some(token) = token {
-            request = request.header("Authorization", format!("Bearer {token}"));
-        }
-        let request =
-            request.header("Content-Type", "application/json").body(Full::from(body)).expect("request");
-        let response = self.client.request(request).await.expect("an answer");
-        let status = response.status();
-        let body = response.into_body().collect().await.expect("a whole answer").to_bytes();
-        (status, String::from_utf8(body.to_vec()).expect("UTF-8"))
+        let authorization = token.map(|token| format!("Bearer {token}"));
+        let mut headers = vec![("Content-Type", "application/json")];
+        headers.extend(authorization.as_deref().map(|value| ("Authorization", value)));
+        let (status, _, text) = self.send(method, path, &headers, body).await;
+        (status, text)
+    }
+
+    /// Sends a request with exactly these headers.
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: String,
+    ) -> (StatusCode, HeaderMap, String) {
+        let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let response = self.client.request(request.body(Full::from(body)).expect("request")).await;
+        let (head, body) = response.expect("an answer").into_parts();
+        let body = body.collect().await.expect("a whole answer").to_bytes();
+        (head.status, head.headers, String::from_utf8(body.to_vec()).expect("UTF-8"))
+    }
+
+    /// Sends a request with the admin token and one more header.
+    async fn call_with(
+        &self,
+        header: (&str, &str),
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> (u16, HeaderMap, Value) {
+        let authorization = format!("Bearer {TOKEN}");
+        let headers = [header, ("Content-Type", "application/json"), ("Authorization", &authorization)];
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let (status, headers, text) = self.send(method, &format!("/v1{path}"), &headers, body).await;
+        (status.as_u16(), headers, serde_json::from_str(&text).unwrap_or_default())
     }
 
     async fn call(&self, method: Method, path: &str, body: Value) -> (StatusCode, Value) {
@@ -328,7 +359,7 @@ async fn created_account_can_log_in() {
     let source = std::net::Ipv4Addr::LOCALHOST.into();
     let login = async |password: &str| {
         let password = Secret::new(password.to_owned());
-        server.admin.authenticator.verify("ann", &password, source).await.is_ok()
+        server.admin.authenticator.verify("ann", &password, source, Protocol::Imap).await.is_ok()
     };
     assert!(login("correct horse battery").await);
     let change = json!({ "password": "another password", "forward": ["x@else.example"], "keep_copy": false });

@@ -1,12 +1,12 @@
 //! Roles of administrators, and logins in browsers.
 
 use super::fixture::*;
-use crate::directory::{AdminRole, AppPassword, WebSession};
+use crate::directory::{AdminRole, AppPassword, Restrictions, WebSession};
 use crate::types::{DomainId, Timestamp};
 use crate::{Error, limits};
 
 fn role(server: bool, domains: &[u64]) -> AdminRole {
-    AdminRole { server, domains: domains.iter().copied().map(DomainId).collect() }
+    AdminRole { server, domains: domains.iter().copied().map(DomainId).collect(), mail_access: true }
 }
 
 fn session(number: u8, created: i64) -> WebSession {
@@ -29,6 +29,8 @@ fn roles_cover_only_lesser_ones() {
         (role(false, &[1, 2]), role(false, &[3]), false),
         (role(false, &[1]), role(true, &[]), false),
         (role(false, &[]), role(false, &[]), true),
+        (AdminRole { mail_access: false, ..role(true, &[]) }, role(false, &[1]), false),
+        (AdminRole { mail_access: false, ..role(true, &[]) }, AdminRole::default(), true),
     ] {
         assert_eq!(one.covers(&other), covers, "{one:?} {other:?}");
     }
@@ -80,6 +82,7 @@ async fn deleted_app_password_ends_sessions() {
         created,
         last_used: None,
         scram: None,
+        restrictions: Restrictions::default(),
     };
     for number in 0..50 {
         directory.put_app_password(ann.id, &new(number)).await.expect("stored");
@@ -95,4 +98,27 @@ async fn deleted_app_password_ends_sessions() {
     assert_eq!(account.session_epoch, ann.session_epoch + 1);
     directory.delete_account(ann.id).await.expect("deleted");
     assert_eq!(directory.app_passwords(ann.id).await.expect("lists"), []);
+}
+
+#[tokio::test]
+async fn expired_app_password_ends_sessions_once() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await;
+    let (created, expires) = (Timestamp::from_millis(1), Some(Timestamp::from_millis(10)));
+    let restrictions = Restrictions { protocols: vec!["one".into()], expires };
+    let new = AppPassword {
+        id: [1; 16],
+        name: "Phone".into(),
+        created,
+        last_used: None,
+        scram: None,
+        restrictions,
+    };
+    directory.put_app_password(ann.id, &new).await.expect("stored");
+    for (now, ended) in [(9, 0), (10, 1), (11, 1)] {
+        directory.end_sessions_of_expired_app_passwords(Timestamp::from_millis(now)).await.expect("works");
+        let account = directory.account(ann.id).await.expect("reads").expect("exists");
+        assert_eq!(account.session_epoch, ann.session_epoch + ended, "at {now}");
+    }
+    assert_eq!(directory.app_passwords(ann.id).await.expect("lists"), [new], "its owner still sees it");
 }

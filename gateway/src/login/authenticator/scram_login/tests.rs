@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 
 use aws_lc_rs::{digest, hmac, pbkdf2};
-use sterna_storage::directory::{AppPassword, Directory, NewAccount, NewDomain};
+use sterna_storage::directory::{AppPassword, Directory, NewAccount, NewDomain, Restrictions};
 use sterna_storage::kv::{Database, MemoryEngine};
 use sterna_storage::types::Timestamp;
 
@@ -48,7 +48,7 @@ impl Fixture {
     /// Logs in with the password in the clear, and waits until the keys are stored.
     async fn log_in_once(&self) {
         let password = Secret::new("right".to_owned());
-        self.authenticator.verify("ann", &password, HOME).await.expect("logs in");
+        self.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
         while self.account().await.scram.is_empty() {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
@@ -81,7 +81,7 @@ impl Fixture {
         let expected = format!("v={}", STANDARD.encode(sign(server_key.as_ref(), signed.as_bytes())));
         assert_eq!(String::from_utf8_lossy(&last.text), expected);
         let Step::Credentials(confirmed) = last.exchange.respond(b"") else { panic!("not confirmed") };
-        match self.authenticator.authenticate(&confirmed, source).await? {
+        match self.authenticator.authenticate(&confirmed, source, Protocol::Imap).await? {
             Accepted::Account(account, _) => Ok(account),
             Accepted::Continue(more) => panic!("{more:?}"),
         }
@@ -93,7 +93,7 @@ impl Fixture {
         source: IpAddr,
     ) -> Result<crate::login::sasl::NextChallenge, LoginError> {
         let Step::Credentials(credentials) = step else { panic!("{step:?}") };
-        match self.authenticator.authenticate(&credentials, source).await? {
+        match self.authenticator.authenticate(&credentials, source, Protocol::Imap).await? {
             Accepted::Continue(next) => Ok(next),
             Accepted::Account(account, _) => panic!("too early: {account:?}"),
         }
@@ -156,7 +156,8 @@ async fn wrong_proofs_lock_login_like_wrong_passwords() {
         let refused = fixture.scram(login, "right", ELSEWHERE).await.map(drop);
         assert!(matches!(refused, Err(LoginError::Locked { .. })), "{login}: {refused:?}");
         let password = Secret::new("right".to_owned());
-        let refused = fixture.authenticator.verify(login, &password, ELSEWHERE).await.map(drop);
+        let refused =
+            fixture.authenticator.verify(login, &password, ELSEWHERE, Protocol::Imap).await.map(drop);
         assert!(matches!(refused, Err(LoginError::Locked { .. })), "{login}: {refused:?}");
     }
     assert!(fixture.scram("ann", "right", HOME).await.is_ok(), "another source");
@@ -180,11 +181,18 @@ async fn app_passwords_work_with_scram() {
     let password = app_password::generate();
     let id = app_password::hash(&password).expect("valid");
     let (name, created) = ("Phone".to_owned(), Timestamp::now());
-    let old = AppPassword { id, name, created, last_used: None, scram: None };
+    let old = AppPassword {
+        id,
+        name,
+        created,
+        last_used: None,
+        scram: None,
+        restrictions: Restrictions::default(),
+    };
     fixture.directory.put_app_password(account.id, &old).await.expect("stored");
     assert!(!fixture.is_offered().await, "it has no keys");
     assert_eq!(fixture.scram("ann", password.expose(), HOME).await.map(drop), Err(LoginError::Invalid));
-    fixture.authenticator.verify("ann", &password, HOME).await.expect("logs in");
+    fixture.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
     let stored = async || fixture.directory.app_passwords(account.id).await.expect("reads").remove(0);
     while stored().await.scram.is_none() {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
@@ -203,5 +211,22 @@ async fn app_passwords_work_with_scram() {
         login: "ann".into(),
         proof: crate::login::sasl::Proof::Password(password),
     };
-    assert!(fixture.authenticator.authenticate(&credentials, HOME).await.is_err());
+    assert!(fixture.authenticator.authenticate(&credentials, HOME, Protocol::Imap).await.is_err());
+}
+
+#[tokio::test]
+async fn scram_respects_restrictions_of_app_passwords() {
+    let fixture = Fixture::new().await;
+    fixture.log_in_once().await;
+    for (protocol, expected) in [("imap", Ok(())), ("smtp", Err(LoginError::AppPasswordNeeded))] {
+        let password = app_password::generate();
+        let restrictions = Restrictions { protocols: vec![protocol.into()], expires: None };
+        let id = app_password::id(&password, &restrictions).expect("valid");
+        let scram = fixture.authenticator.app_password_keys(&ann(), &password, id).await;
+        let (name, created) = (protocol.to_owned(), Timestamp::now());
+        let new = AppPassword { id, name, created, last_used: None, scram, restrictions };
+        fixture.directory.put_app_password(fixture.account().await.id, &new).await.expect("stored");
+        assert!(fixture.is_offered().await);
+        assert_eq!(fixture.scram("ann", password.expose(), HOME).await.map(drop), expected);
+    }
 }

@@ -1,0 +1,147 @@
+//! Wrong passwords from 10,000 networks, 500,000 an hour, while owners log in. All use IMAP with TLS, from addresses
+//! in 127.0.0.0/8, against a server of its own with the default settings.
+
+use std::net::Ipv4Addr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::many_connections::source;
+use sterna_cluster_tests::process::raise_descriptors;
+use sterna_cluster_tests::server::{Options, Service, TestServer};
+
+use super::BenchContext;
+use crate::host::meter::pause;
+use crate::results::percentile;
+use crate::server::{PASSWORD, address, create_users, restart};
+
+/// Time between two wrong passwords: 500,000 an hour.
+const GUESS_INTERVAL: Duration = Duration::from_micros(7_200);
+/// Time between the logins of two owners.
+const OWNER_INTERVAL: Duration = Duration::from_millis(100);
+/// An owner's program repeats a login after a temporary error, with this delay.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How often it tries.
+const TRIES: usize = 100;
+/// Time after the first attempt of the last network until the queue of password checks has none of those any more.
+const QUEUE_TIME: Duration = Duration::from_secs(10);
+
+/// What the server knows about an owner. Each logs in once during the attack, which costs a whole hash: no login is
+/// in the server's cache.
+#[derive(Clone, Copy, PartialEq)]
+enum Owner {
+    /// Has logged in from the same address, before the server's restart.
+    Known,
+    /// Has logged in from another address, after the restart.
+    New,
+    /// Has logged in from another address, before the restart.
+    First,
+}
+
+fn kind(user: usize) -> Owner {
+    [Owner::Known, Owner::New, Owner::First][user % 3]
+}
+
+/// Returns an address in the /24 with this number.
+fn network(number: usize) -> Ipv4Addr {
+    source(number << 8)
+}
+
+fn home(user: usize) -> Ipv4Addr {
+    network(20_000 + user)
+}
+
+pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
+    let (networks, owners) = if stage.options.is_quick { (100, 30) } else { (10_000, 1_200) };
+    let server = prepare(owners)?;
+    let guesses = (OWNER_INTERVAL * owners as u32).div_duration_f64(GUESS_INTERVAL) as usize;
+    let (answered, began) = (AtomicUsize::new(0), Instant::now());
+    let (waits, took) = thread::scope(|scope| {
+        let (server, answered) = (&server, &answered);
+        let attack = scope.spawn(move || {
+            for number in 0..guesses {
+                pause((began + GUESS_INTERVAL * number as u32).saturating_duration_since(Instant::now()));
+                scope.spawn(move || {
+                    // Three of four try an account that exists.
+                    let login = address(if number % 4 == 0 { owners + number } else { number / 4 % owners });
+                    let answer =
+                        log_in(server, network(number % networks), &login, &format!("guess {number}"));
+                    answered.fetch_add(usize::from(answer.starts_with("t NO")), Ordering::Relaxed);
+                });
+            }
+            began.elapsed()
+        });
+        let start = |user: usize| {
+            let due = began + OWNER_INTERVAL * user as u32;
+            pause(due.saturating_duration_since(Instant::now()));
+            scope.spawn(move || log_in_as_owner(server, user).then(|| due.elapsed()))
+        };
+        let logins: Vec<_> = (0..owners).map(start).collect();
+        let waits: Vec<_> = logins.into_iter().map(|login| login.join().ok().flatten()).collect();
+        (waits, attack.join())
+    });
+    let took = took.ok().context("the attack has failed")?;
+    // The server that is measured is not the one of the context, so its load is unknown.
+    let mut record = |key, value| stage.book.record(key, stage.server.name(), value, None);
+    record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
+    record("attack-locked", waits.iter().filter(|wait| wait.is_none()).count() as f64);
+    let late = (GUESS_INTERVAL * networks as u32 + QUEUE_TIME).div_duration_f64(OWNER_INTERVAL) as usize;
+    for (key, owner, users) in [
+        ("attack-known", Owner::Known, 0..owners),
+        ("attack-new", Owner::New, 0..owners),
+        ("attack-first", Owner::First, late..owners),
+        ("attack-first-early", Owner::First, 0..late.min(owners)),
+    ] {
+        let waits = users.filter(|user| kind(*user) == owner).filter_map(|user| waits[user]);
+        let mut waits: Vec<f64> = waits.map(|wait| wait.as_secs_f64() * 1_000.0).collect();
+        if let Some(wait) = percentile(&mut waits, 0.99) {
+            record(key, wait);
+        }
+    }
+    Ok(())
+}
+
+/// Starts the server, and logs each owner in once. That replaces the cheap hash by one of the default cost, for which
+/// the cache has no entry.
+fn prepare(owners: usize) -> Result<TestServer> {
+    raise_descriptors();
+    let options = Options { log_filter: Some("info".into()), ..Options::default() };
+    let mut server = TestServer::start_with(&[], &options);
+    create_users(&server, owners)?;
+    for is_restarted in [false, true] {
+        if is_restarted {
+            restart(&mut server)?;
+        }
+        for user in (0..owners).filter(|user| (kind(*user) == Owner::New) == is_restarted) {
+            let answer = log_in(&server, home(user), &address(user), PASSWORD);
+            ensure!(answer.starts_with("t OK"), "user {user} before the attack: {answer}");
+        }
+    }
+    Ok(server)
+}
+
+/// Returns whether the owner gets in. A lock, or any answer but a temporary error, ends the attempts.
+fn log_in_as_owner(server: &TestServer, user: usize) -> bool {
+    let from = if kind(user) == Owner::Known { home(user) } else { network(30_000 + user) };
+    for _ in 0..TRIES {
+        let answer = log_in(server, from, &address(user), PASSWORD);
+        if !answer.contains("not possible at the moment") {
+            return answer.starts_with("t OK");
+        }
+        pause(RETRY_DELAY);
+    }
+    false
+}
+
+/// Connects and logs in. Returns the answer, or the error of the connection.
+fn log_in(server: &TestServer, from: Ipv4Addr, login: &str, password: &str) -> String {
+    let wire = LineClient::connect_from(from, server.port(Service::Imaps));
+    let answer = wire.try_start_tls(server.authority()).and_then(|mut wire| {
+        wire.try_line()?;
+        wire.try_send(format!("t LOGIN {login} \"{password}\"\r\n").as_bytes())?;
+        wire.try_line()
+    });
+    answer.unwrap_or_else(|error| error.to_string())
+}

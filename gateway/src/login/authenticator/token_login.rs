@@ -1,0 +1,89 @@
+//! Logins by token: finds the identity provider of a token, and the account that the token names.
+
+use std::sync::Arc;
+
+use sterna_storage::directory::Account;
+use sterna_storage::types::Secret;
+
+use super::{Authenticator, LoginError, unavailable};
+use crate::limits;
+use crate::login::identity_provider::{self, IdentityProvider, TokenError};
+use crate::login::sasl::logged_login;
+
+impl Authenticator {
+    /// Returns the account for which an identity provider has issued this token. `login` is the name that the client has
+    /// sent with it, or empty. Invalid tokens do not count as failed logins: they cannot be guessed, and mail programs
+    /// often try an expired one first.
+    pub(super) async fn verify_token(
+        &self,
+        login: &str,
+        token: &Secret<String>,
+    ) -> Result<Arc<Account>, LoginError> {
+        let provider = self.provider_of(login, token).await?;
+        let issuer = &provider.config().issuer;
+        let name = Box::pin(provider.check(token)).await.map_err(|error| match error {
+            TokenError::Invalid(reason) => {
+                tracing::info!(issuer, reason, "token refused");
+                LoginError::Invalid
+            }
+            TokenError::Unavailable(_) => LoginError::Unavailable,
+        })?;
+        let account = self.shared.directory.account_by_login(&name).await.map_err(unavailable)?;
+        let is_served =
+            |account: &Arc<Account>| !account.shared && provider.config().serves(account.address.domain());
+        match account.filter(is_served) {
+            Some(account) if account.may_log_in() => Ok(account),
+            Some(_) => Err(LoginError::Disabled),
+            None => {
+                tracing::info!(
+                    issuer,
+                    name = logged_login(&name),
+                    "token names no account of the provider's domains"
+                );
+                Err(LoginError::Invalid)
+            }
+        }
+    }
+
+    /// Returns the provider that the token names, or else the only one that can be asked about the login's tokens. A
+    /// token is never tried at several: each could use the tokens of the others.
+    async fn provider_of(
+        &self,
+        login: &str,
+        token: &Secret<String>,
+    ) -> Result<&IdentityProvider, LoginError> {
+        let providers = &self.shared.identity_providers;
+        if let Some(issuer) = identity_provider::issuer(token) {
+            return providers.iter().find(|provider| provider.config().issuer == issuer).ok_or_else(|| {
+                tracing::info!(
+                    issuer = logged_login(&issuer),
+                    "token of an unknown identity provider refused"
+                );
+                LoginError::Invalid
+            });
+        }
+        let mut candidates: Vec<_> = providers.iter().collect();
+        candidates.retain(|provider| provider.config().introspection.is_some());
+        if !login.is_empty() && login.len() <= limits::LOGIN_OCTETS {
+            let address = self.shared.directory.canonical_login(login).await.map_err(unavailable)?;
+            let domain = address.rsplit_once('@').and_then(|(_, domain)| domain.parse().ok());
+            candidates
+                .retain(|provider| domain.as_ref().is_some_and(|domain| provider.config().serves(domain)));
+        }
+        match candidates[..] {
+            [provider] => Ok(provider),
+            _ => {
+                let (login, providers) = (logged_login(login), candidates.len());
+                tracing::info!(
+                    login,
+                    providers,
+                    "token without an issuer refused: not exactly one provider to ask"
+                );
+                Err(LoginError::Invalid)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,70 @@
+//! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. They are only read.
+
+use sterna_storage::types::{Address, DomainName, Secret};
+
+use super::ldap::{LdapAnswer, LdapConfig, LdapDirectory};
+use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
+use super::sql::{SqlConfig, SqlDirectory};
+use crate::limits;
+use crate::net::TlsError;
+
+/// All configured directories. For each domain the first one counts, LDAP before SQL.
+pub(super) struct ExternalDirectories {
+    ldap: Vec<LdapDirectory>,
+    sql: Vec<SqlDirectory>,
+}
+
+impl ExternalDirectories {
+    pub(super) fn new(ldap: &[LdapConfig], sql: &[SqlConfig]) -> Result<Self, TlsError> {
+        Ok(Self {
+            ldap: ldap.iter().cloned().map(LdapDirectory::new).collect::<Result<_, _>>()?,
+            sql: sql.iter().cloned().map(SqlDirectory::new).collect::<Result<_, _>>()?,
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.ldap.is_empty() && self.sql.is_empty()
+    }
+
+    /// Returns whether the password is right. `None` if no hash was verified, and the password is not known to be right.
+    pub(super) async fn check(
+        &self,
+        address: &Address,
+        password: &Secret<String>,
+        pool: &PasswordPool,
+        priority: CheckPriority,
+    ) -> Result<Option<bool>, PasswordError> {
+        let serves = |domains: &[DomainName]| domains.is_empty() || domains.contains(address.domain());
+        let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
+            match ldap.check(address, password).await? {
+                LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
+                LdapAnswer::Hashes(hashes) => hashes,
+            }
+        } else if let Some(sql) = self.sql.iter().find(|sql| serves(sql.domains())) {
+            Vec::from_iter(sql.hash(address).await?)
+        } else {
+            Vec::new()
+        };
+        hashes.retain(|hash| !is_locked(hash.expose()));
+        if hashes.is_empty() {
+            return Ok(None);
+        }
+        hashes.retain(|hash| is_usable_hash(hash.expose()));
+        if hashes.is_empty() {
+            tracing::warn!(account = %address, "cannot verify an external password hash: unknown kind, or too costly");
+            return Err(PasswordError::Unchecked);
+        }
+        for hash in hashes.into_iter().take(limits::LDAP_HASHES) {
+            if pool.check(Some(hash), password.clone(), priority).await? {
+                return Ok(Some(true));
+            }
+        }
+        Ok(Some(false))
+    }
+}
+
+/// Returns whether the value stands for "no password", as in `shadow(5)`.
+fn is_locked(hash: &str) -> bool {
+    let hash = hash.strip_prefix("{CRYPT}").unwrap_or(hash);
+    hash.is_empty() || hash.starts_with(['!', '*'])
+}

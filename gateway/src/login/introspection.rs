@@ -1,0 +1,131 @@
+//! Asks an identity provider whether a token is valid (RFC 7662), and remembers its answers for a short time.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use moka::future::Cache;
+use serde::Deserialize;
+use serde_json::Value;
+use sterna_storage::types::{Secret, Timestamp};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::password_file;
+use super::provider_client::ProviderClient;
+use crate::limits;
+
+/// How long a discovered endpoint is used.
+const ENDPOINT_LIFETIME: Duration = Duration::from_secs(60 * 60);
+/// Allowed difference between the provider's clock and this one, in seconds; as for tokens that are checked locally.
+const LEEWAY_SECONDS: f64 = 60.0;
+
+/// The client as which Sterna asks the provider.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct IntrospectionConfig {
+    /// Its id.
+    pub client_id: String,
+    /// File with its secret, read for each request.
+    pub secret_file: PathBuf,
+    /// The endpoint; `None`: the one that the provider publishes.
+    pub url: Option<String>,
+}
+
+/// What a provider says about a token (RFC 7662 §2.2).
+#[derive(Deserialize)]
+pub(super) struct TokenInfo {
+    active: bool,
+    iss: Option<String>,
+    exp: Option<f64>,
+    nbf: Option<f64>,
+    #[serde(flatten)]
+    claims: BTreeMap<String, Value>,
+}
+
+impl TokenInfo {
+    /// Returns the other claims if this is a valid access token of the issuer, or else why not.
+    pub(super) fn claims(&self, issuer: &str) -> Result<&BTreeMap<String, Value>, &'static str> {
+        let now = Timestamp::now().as_secs() as f64;
+        // Providers call refresh tokens active too, and name the kind in different fields.
+        let kinds = ["token_type", "token_use", "typ"].into_iter();
+        let mut kinds = kinds.filter_map(|name| self.claims.get(name)?.as_str());
+        if !self.active {
+            Err("not active")
+        } else if self.iss.as_ref().is_some_and(|named| named != issuer) {
+            Err("of another issuer")
+        } else if self.exp.is_some_and(|end| end + LEEWAY_SECONDS < now) {
+            Err("expired")
+        } else if self.nbf.is_some_and(|start| start - LEEWAY_SECONDS > now) {
+            Err("not valid yet")
+        } else if kinds.any(|kind| kind.to_ascii_lowercase().starts_with("refresh")) {
+            Err("a refresh token")
+        } else {
+            Ok(&self.claims)
+        }
+    }
+}
+
+/// A connected [`IntrospectionConfig`].
+pub(super) struct Introspection {
+    config: IntrospectionConfig,
+    endpoint: Cache<(), String>,
+    /// By the hash of the token. Webmail and JMAP clients log in for each request.
+    answers: Cache<[u8; 32], Arc<TokenInfo>>,
+    /// One permit for each request: tokens can come from any client.
+    requests: Semaphore,
+}
+
+impl Introspection {
+    pub(super) fn new(config: IntrospectionConfig) -> Self {
+        let answers = Cache::builder().max_capacity(limits::INTROSPECTION_CACHE_ENTRIES);
+        Self {
+            config,
+            endpoint: Cache::builder().time_to_live(ENDPOINT_LIFETIME).build(),
+            answers: answers.time_to_live(limits::INTROSPECTION_CACHE_TTL).build(),
+            requests: Semaphore::new(limits::INTROSPECTION_REQUESTS),
+        }
+    }
+
+    /// Returns the provider's answer, or why there is none. Concurrent logins with one token share a request.
+    pub(super) async fn ask(
+        &self,
+        client: &ProviderClient,
+        issuer: &str,
+        token: &Secret<String>,
+    ) -> Result<Arc<TokenInfo>, String> {
+        let request = Box::pin(async {
+            let answer =
+                timeout(limits::IDENTITY_PROVIDER_TIMEOUT, self.request(client, issuer, token)).await;
+            answer.unwrap_or_else(|_| Err("no answer in time".to_owned())).map(Arc::new).inspect_err(
+                |reason| {
+                    tracing::warn!(issuer, reason, "cannot check a token at the identity provider");
+                },
+            )
+        });
+        let key = *blake3::hash(token.expose().as_bytes()).as_bytes();
+        self.answers.try_get_with(key, request).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    async fn request(
+        &self,
+        client: &ProviderClient,
+        issuer: &str,
+        token: &Secret<String>,
+    ) -> Result<TokenInfo, String> {
+        let _permit = self.requests.acquire().await.map_err(|error| error.to_string())?;
+        let IntrospectionConfig { client_id, secret_file, url } = &self.config;
+        let discover = async {
+            let endpoint = client.discover(issuer).await?.introspection_endpoint;
+            endpoint.ok_or_else(|| "it publishes no introspection_endpoint: set introspection_url".to_owned())
+        };
+        let url = match url {
+            Some(url) => url.clone(),
+            None => self.endpoint.try_get_with((), Box::pin(discover)).await.map_err(Arc::unwrap_or_clone)?,
+        };
+        let secret = password_file::read(secret_file).await;
+        let secret = secret.map_err(|error| format!("{}: {error}", secret_file.display()))?;
+        let form = [("token", token.expose().as_str()), ("token_type_hint", "access_token")];
+        client.post(&url, [client_id, secret.expose()], &form).await
+    }
+}

@@ -1,0 +1,46 @@
+//! The protocols over which mail programs log in.
+
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// A protocol over which a mail program logs in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// IMAP.
+    Imap,
+    /// POP3.
+    Pop3,
+    /// SMTP submission.
+    Smtp,
+    /// ManageSieve.
+    ManageSieve,
+    /// JMAP, which reads and sends mail.
+    Jmap,
+}
+
+impl Protocol {
+    /// All of them, in the order in which they are shown.
+    pub const ALL: [Self; 5] = [Self::Imap, Self::Pop3, Self::Smtp, Self::ManageSieve, Self::Jmap];
+
+    /// Returns its name in metrics, in the API and in stored records.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Imap => "imap",
+            Self::Pop3 => "pop3",
+            Self::Smtp => "smtp",
+            Self::ManageSieve => "managesieve",
+            Self::Jmap => "jmap",
+        }
+    }
+}
+
+impl FromStr for Protocol {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let found = Self::ALL.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(text));
+        found.ok_or_else(|| format!("write one of {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}

@@ -1,0 +1,95 @@
+//! HTTPS requests to an identity provider, limited in time and size.
+
+use std::path::Path;
+
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use reqwest::{RequestBuilder, redirect};
+use rustls::ClientConfig;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::limits;
+use crate::net::TlsError;
+use crate::outbound::tls;
+
+/// `/.well-known/openid-configuration`
+#[derive(Deserialize)]
+pub(super) struct Discovery {
+    issuer: String,
+    pub(super) jwks_uri: Option<String>,
+    pub(super) introspection_endpoint: Option<String>,
+}
+
+/// The client for one provider. Its errors are texts for the log.
+pub(super) struct ProviderClient {
+    public: reqwest::Client,
+    /// For requests with secrets: it follows no redirects.
+    confidential: reqwest::Client,
+}
+
+impl ProviderClient {
+    /// Trusts the system's CAs, and those of the PEM file `authority`.
+    pub(super) fn new(authority: Option<&Path>) -> Result<Self, TlsError> {
+        let tls = tls::verified(authority)?;
+        let client = |redirects| {
+            reqwest::Client::builder()
+                .tls_backend_preconfigured(ClientConfig::clone(&tls))
+                .https_only(true)
+                .no_proxy()
+                .redirect(redirects)
+                .timeout(limits::IDENTITY_PROVIDER_TIMEOUT)
+                .build()
+                .expect("the TLS configuration is of the version that the client uses")
+        };
+        Ok(Self {
+            public: client(redirect::Policy::limited(3)),
+            confidential: client(redirect::Policy::none()),
+        })
+    }
+
+    pub(super) async fn discover(&self, issuer: &str) -> Result<Discovery, String> {
+        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
+        let discovery: Discovery = self.get(&url).await?;
+        if discovery.issuer != issuer {
+            return Err(format!("{url} names another issuer: {}", discovery.issuer));
+        }
+        Ok(discovery)
+    }
+
+    pub(super) async fn get<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
+        read_json(self.public.get(url)).await.map_err(|reason| format!("{url}: {reason}"))
+    }
+
+    /// Posts a form, authenticated by a client's id and secret (RFC 6749 §2.3.1).
+    pub(super) async fn post<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        [id, secret]: [&str; 2],
+        form: &[(&str, &str)],
+    ) -> Result<T, String> {
+        let encode = |text: &str| url::form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let request = self.confidential.post(url).basic_auth(encode(id), Some(encode(secret)));
+        let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(body);
+        read_json(request).await.map_err(|reason| format!("{url}: {reason}"))
+    }
+}
+
+async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, String> {
+    let text = |error: reqwest::Error| match error.is_timeout() {
+        true => "no answer in time".to_owned(),
+        false => error.without_url().to_string(),
+    };
+    let mut response = request.header(ACCEPT, "application/json").send().await.map_err(text)?;
+    if !response.status().is_success() {
+        return Err(format!("status {}", response.status()));
+    }
+    let mut body = Vec::new();
+    while let Some(part) = response.chunk().await.map_err(text)? {
+        if body.len() + part.len() > limits::IDENTITY_PROVIDER_OCTETS {
+            return Err("the response is too long".into());
+        }
+        body.extend_from_slice(&part);
+    }
+    serde_json::from_slice(&body).map_err(|error| error.to_string())
+}

@@ -1,0 +1,53 @@
+//! Settings of an SQL database with password hashes.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use sterna_storage::types::DomainName;
+
+/// An SQL database, and the accounts that it has password hashes for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SqlConfig {
+    /// Domains of the accounts; empty: all.
+    pub domains: Vec<DomainName>,
+    /// The servers, in the order in which they are tried.
+    pub servers: Vec<SqlServer>,
+    /// Whether connections need TLS.
+    pub tls: bool,
+    /// PEM file with a CA that is trusted besides those of the system.
+    pub authority: Option<PathBuf>,
+    /// User of the database.
+    pub login: String,
+    /// File with its password, read for each new connection.
+    pub password_file: Option<PathBuf>,
+    /// Returns the hash in its first column. `{address}`, `{local}` and `{domain}` become bound parameters.
+    pub query: String,
+}
+
+/// One server of a database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SqlServer {
+    /// The protocol that it speaks.
+    pub kind: SqlKind,
+    /// Name or IP address, without brackets.
+    pub host: String,
+    /// TCP port.
+    pub port: u16,
+    /// Name of the database.
+    pub database: String,
+}
+
+/// The protocol of a database server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SqlKind {
+    /// PostgreSQL.
+    PostgreSql,
+    /// MySQL and MariaDB.
+    MySql,
+}
+
+impl fmt::Display for SqlServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}/{}", self.host, self.port, self.database)
+    }
+}
