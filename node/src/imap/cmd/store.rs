@@ -26,7 +26,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     // Resolve the set before updates are sent: `1:*` must not include messages that the client does not know
     // yet.
     let uids = call.session.selected().resolve_set(&store.set, store.uid)?;
-    call.send_updates(Expunges::Defer).await?;
+    // A silent STORE sends updates only afterwards: flags from before its change would be the last that the client hears.
+    if !store.silent {
+        call.send_updates(Expunges::Defer).await?;
+    }
     let before = Arc::clone(&call.session.selected().client_view);
     let change = match store.mode {
         StoreMode::Replace if mask == FlagMask::ALL => FlagChange::Replace(flags),
