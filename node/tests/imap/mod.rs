@@ -4,4 +4,5 @@ mod compress;
 mod connections;
 mod resync;
 mod support;
+mod transcript_format;
 mod transcripts;

@@ -21,6 +21,8 @@ use sterna_storage::types::{Flags, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
+use super::transcript_format::printable;
+
 /// Longer than any response takes on a busy machine.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -200,8 +202,7 @@ impl Client {
         if read.is_err() || line.is_empty() {
             return None;
         }
-        let line = line.strip_suffix(b"\r\n").unwrap_or(&line);
-        Some(line.escape_ascii().to_string().replace("\\\"", "\"").replace("\\'", "'").replace("\\\\", "\\"))
+        Some(printable(&line))
     }
 
     pub(super) async fn log_in(&mut self, rev2: bool) {
