@@ -19,6 +19,11 @@ impl Process {
         self.status("VmHWM:")
     }
 
+    /// Sets its peak resident memory to the current one (`clear_refs` in proc(5)).
+    pub fn reset_peak(self) -> std::io::Result<()> {
+        fs::write(format!("/proc/{}/clear_refs", self.0), "5")
+    }
+
     /// Returns the number of its open file descriptors.
     pub fn descriptors(self) -> usize {
         fs::read_dir(format!("/proc/{}/fd", self.0)).expect("a running process").count()

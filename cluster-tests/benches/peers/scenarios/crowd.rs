@@ -8,7 +8,6 @@ use anyhow::{Context as _, Result};
 
 use super::BenchContext;
 use super::memory::record_resident;
-use super::stage::LARGE_USER;
 use crate::client::imap::Imap;
 use crate::client::smtp::Smtp;
 use crate::client::text::{Kind, MessageSpec, random};
@@ -24,7 +23,7 @@ const SENDERS: usize = 8;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let (ports, tls) = (stage.server.ports(), trusting(stage.server.authority())?);
-    let users: Vec<usize> = (0..stage.options.sizes.users).filter(|user| *user != LARGE_USER).collect();
+    let users: Vec<usize> = (0..stage.options.sizes.users).collect();
     let connect = |user: usize| -> Result<(Imap, u64)> {
         let mut session = Imap::log_in(ports.imaps, Some(&tls), user)?;
         let known = session.select("INBOX")?;
