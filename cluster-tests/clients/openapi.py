@@ -13,7 +13,7 @@ base, token = sys.argv[1], open(sys.argv[2]).read().strip()
 def call(method, path, body=None):
     """Returns status, media type and text of the answer."""
     data = None if body is None else json.dumps(body).encode()
-    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json", "Accept": "application/problem+json, */*"}
     request = urllib.request.Request(base + path, data, headers, method=method)
     try:
         answer = urllib.request.urlopen(request)
@@ -60,6 +60,8 @@ check("PATCH", "/accounts/{address}", 200, {"quota_octets": None, "forward": [an
 check("POST", "/accounts/import", 200, [{"address": bob}, {"address": "x@missing.test"}])
 check("PUT", "/accounts/{address}/role", 200, {"domains": ["new.test"]}, address=bob)
 check("POST", "/accounts/{address}/tokens", 201, {"name": "Ansible", "domains": ["new.test"]}, address=bob)
+check("PATCH", "/domains/{name}", 200, {"personal_aliases": 1}, name="example.test")
+check("POST", "/accounts/{address}/personal-aliases", 201, {"name": "shop", "days": 7}, address=ann)
 check("POST", "/aliases", 201, {"address": "all@example.test", "targets": [ann, bob]})
 check("PUT", "/aliases/{address}", 200, [ann], address="all@example.test")
 check("POST", "/groups", 201, {"address": "news@example.test", "list": True, "owners": [ann]})

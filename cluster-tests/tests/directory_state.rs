@@ -13,6 +13,7 @@ postmaster = "ann@example.test"
 [domains."example.test"]
 contact = "ann@example.test"
 trash_days = 7
+personal_aliases = 3
 
 [domains."relayed.test"]
 relay_to = "192.0.2.1:25"
@@ -24,7 +25,7 @@ recipients = ["cid@relayed.test"]
 [accounts."ann@example.test"]
 name = "Ann Müller"
 quota_octets = "5GB"
-role = { domains = ["example.test"] }
+role = { domains = ["example.test"], mail_access = false }
 
 [accounts."support@example.test"]
 shared = true

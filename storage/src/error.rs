@@ -22,6 +22,9 @@ pub enum Error {
     /// The user lacks a right that the request needs.
     #[error("not permitted: {0}")]
     Denied(Cow<'static, str>),
+    /// The named object does not have the revision that the caller expects. Read it again.
+    #[error("{0} has changed since it was read")]
+    Changed(Cow<'static, str>),
     /// Another transaction changed what this one read. [`crate::kv::Database::run`] retries by itself.
     #[error("transaction conflict")]
     Conflict,

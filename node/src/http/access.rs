@@ -95,7 +95,7 @@ impl Access {
 fn parameter<T: std::str::FromStr>(path: &RawPathParams, name: &str) -> ApiResult<T> {
     let text = path.iter().find(|(key, _)| *key == name).map(|(_, text)| text);
     let text = text.ok_or_else(|| ApiError::internal(format!("route without the parameter {name}")))?;
-    text.parse().map_err(|_| ApiError::invalid(format!("{name} in the path is not valid")))
+    text.parse().map_err(|_| ApiError::invalid(format!("{name} in the path is not valid")).in_field(name))
 }
 
 /// Rejects callers that the route does not serve.

@@ -25,14 +25,18 @@ pub(in crate::http) struct RecordedChange {
     pub(in crate::http) objects: Vec<String>,
     /// Old and new value of each field.
     pub(in crate::http) values: BTreeMap<String, (Option<String>, Option<String>)>,
+    /// Whether it has opened the mail of an account to the actor.
+    pub(in crate::http) mail_access: bool,
 }
 
 /// Stores the record. If that fails, the log has it.
 pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
-    let RecordedChange { actor, client: (client, program), action, summary, objects, values } = change;
+    let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
+        change;
     let (at, text) = (Timestamp::now(), |name: &str, value: &str| (name.to_owned(), shortened(value)));
     let mut details = vec![text("actor", &actor), text("client", &client), text("program", &program)];
     details.push(text("summary", &summary));
+    details.extend(mail_access.then(|| text("mail_access", "yes")));
     details.extend(objects.iter().take(limits::AUDIT_VALUES).map(|object| text("object", object)));
     for (field, (old, new)) in values.iter().take(limits::AUDIT_VALUES) {
         details.extend(old.iter().map(|old| text(&format!("old {field}"), old)));

@@ -1,9 +1,11 @@
-//! API errors: HTTP status, kind and text.
+//! API errors: HTTP status, kind, text, and the field that has caused them.
 
-use axum::Json;
+use std::error::Error as StdError;
+
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use sterna_gateway::login::password::PasswordError;
 use sterna_storage::Error;
 
@@ -21,7 +23,16 @@ pub(super) type ApiResult<T> = Result<T, ApiError>;
 
 impl ApiError {
     pub(super) fn new(status: StatusCode, kind: &str, message: impl Into<String>) -> Self {
-        Self { status, view: ErrorView { kind: kind.to_owned(), message: message.into() } }
+        Self { status, view: ErrorView { kind: kind.to_owned(), message: message.into(), field: None } }
+    }
+
+    /// Names the field or parameter that has caused the error, unless it names one already, or the server or a
+    /// precondition is the cause.
+    pub(super) fn in_field(mut self, field: impl Into<String>) -> Self {
+        if self.status.is_client_error() && self.status != StatusCode::PRECONDITION_FAILED {
+            self.view.field.get_or_insert_with(|| field.into());
+        }
+        self
     }
 
     pub(super) fn not_found(what: impl std::fmt::Display) -> Self {
@@ -60,6 +71,18 @@ impl ApiError {
     }
 }
 
+/// Names the field that the error of a result is about.
+pub(super) trait InField<T> {
+    /// See [`ApiError::in_field`].
+    fn in_field(self, field: &str) -> ApiResult<T>;
+}
+
+impl<T, E: Into<ApiError>> InField<T> for Result<T, E> {
+    fn in_field(self, field: &str) -> ApiResult<T> {
+        self.map_err(|error| error.into().in_field(field))
+    }
+}
+
 impl From<Error> for ApiError {
     fn from(error: Error) -> Self {
         let message = error.to_string();
@@ -67,6 +90,8 @@ impl From<Error> for ApiError {
             Error::NotFound(_) => Self::new(StatusCode::NOT_FOUND, "not_found", message),
             Error::Exists(_) => Self::new(StatusCode::CONFLICT, "exists", message),
             Error::Invalid(_) => Self::invalid(message),
+            Error::Denied(_) => Self::forbidden(message),
+            Error::Changed(_) => Self::new(StatusCode::PRECONDITION_FAILED, "changed", message),
             Error::TooLarge(_) => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message),
             Error::OverQuota(_) => Self::new(StatusCode::INSUFFICIENT_STORAGE, "over_quota", message),
             error if error.is_temporary() => Self::unavailable(message),
@@ -88,14 +113,32 @@ impl From<PasswordError> for ApiError {
 impl From<JsonRejection> for ApiError {
     fn from(rejection: JsonRejection) -> Self {
         let kind = if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE { "too_large" } else { "invalid" };
-        Self::new(rejection.status(), kind, rejection.body_text())
+        let mut error = Self::new(rejection.status(), kind, rejection.body_text());
+        if let JsonRejection::JsonDataError(_) = rejection {
+            error.view.field = refused_field::<serde_json::Error>(&rejection);
+        }
+        error
     }
 }
 
 impl From<QueryRejection> for ApiError {
     fn from(rejection: QueryRejection) -> Self {
-        Self::invalid(rejection.body_text())
+        let mut error = Self::invalid(rejection.body_text());
+        error.view.field = refused_field::<serde::de::value::Error>(&rejection);
+        error
     }
+}
+
+/// Returns the path of the field at which a deserializer has failed with an error `E`; `None` for the whole input.
+fn refused_field<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) -> Option<String> {
+    let mut causes = std::iter::successors(Some(rejection), |&cause| cause.source());
+    let cause = causes.find_map(|cause| cause.downcast_ref::<serde_path_to_error::Error<E>>())?;
+    let path = cause.path().iter().next().map(|_| cause.path().to_string());
+    // For these the path ends at the object, and only the text has the name.
+    let text = cause.inner().to_string();
+    let rest = ["missing field `", "duplicate field `"].iter().find_map(|start| text.strip_prefix(start));
+    let name = rest.and_then(|rest| rest.split('`').next()).map(str::to_owned);
+    path.into_iter().chain(name).reduce(|path, name| format!("{path}.{name}"))
 }
 
 impl From<PathRejection> for ApiError {
@@ -106,6 +149,7 @@ impl From<PathRejection> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        (self.status, Json(ErrorReply { error: self.view })).into_response()
+        // The extension is for `problem::negotiate`.
+        (self.status, Extension(self.view.clone()), Json(ErrorReply { error: self.view })).into_response()
     }
 }

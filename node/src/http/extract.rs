@@ -1,9 +1,12 @@
 //! Request extractors with errors in the API's format.
 
 use axum::Json;
-use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
+use axum::extract::path::ErrorKind;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{FromRequest, FromRequestParts, Path, Query, RawPathParams, Request};
 use axum::http::request::Parts;
 use serde::de::DeserializeOwned;
+use sterna_storage::types::Address;
 
 use super::documented_json::DocumentedJson;
 use super::error::ApiError;
@@ -39,7 +42,27 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for ApiPath
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
-        let Path(value) = Path::from_request_parts(parts, state).await?;
-        Ok(Self(value))
+        let rejection = match Path::from_request_parts(parts, state).await {
+            Ok(Path(value)) => return Ok(Self(value)),
+            Err(rejection) => rejection,
+        };
+        let parameters = RawPathParams::from_request_parts(parts, state).await.ok();
+        let parameters: Vec<(&str, &str)> = parameters.iter().flatten().collect();
+        let name = refused_parameter(&rejection, &parameters);
+        Err(name.into_iter().fold(ApiError::from(rejection), ApiError::in_field))
     }
+}
+
+/// Returns which of the parameters of a path is not valid, if that is known.
+fn refused_parameter(rejection: &PathRejection, parameters: &[(&str, &str)]) -> Option<String> {
+    let PathRejection::FailedToDeserializePathParams(failure) = rejection else { return None };
+    let refused = match failure.kind() {
+        ErrorKind::ParseErrorAtKey { key, .. }
+        | ErrorKind::DeserializeError { key, .. }
+        | ErrorKind::InvalidUtf8InPathParam { key } => return Some(key.clone()),
+        ErrorKind::ParseErrorAtIndex { index, .. } => parameters.get(*index),
+        // Addresses and domain names give no position. Only an address can come before another of them.
+        _ => parameters.iter().find(|(name, value)| *name != "address" || value.parse::<Address>().is_err()),
+    };
+    refused.map(|(name, _)| name.to_string())
 }

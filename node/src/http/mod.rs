@@ -1,10 +1,11 @@
 //! The HTTP port: the admin API, which the command line uses for everything, and the health checks. The
 //! monitoring port has the latter and the metrics.
 //!
-//! Reading order: `types` (JSON types), `state`, `caller` (rights of the sender), `session` (logins of accounts),
-//! `auth`, `documented_json`, `extract`, `error`, `reply` and `progress` (requests and replies), `api` (handlers, one file
-//! per resource), `access` and `routes` (the table of all routes), `openapi` (their description), `health`, `metrics`,
-//! `router`, `audit` and `audit_log` (changes, with their authors), `recorded_changes`, `server` (connections).
+//! Reading order: `types` (JSON types), `state`, `caller` and `mail_access` (rights of the sender), `session` (logins of
+//! accounts), `auth`, `documented_json`, `extract`, `entity_tag`, `error`, `problem`, `reply` and `progress` (requests and
+//! replies), `api` (handlers, one file per resource), `access` and `routes` (the table of all routes), `openapi` (their
+//! description), `health`, `metrics`, `router`, `audit` and `audit_log` (changes, with their authors), `recorded_changes`,
+//! `server` (connections).
 
 mod access;
 mod api;
@@ -14,11 +15,14 @@ mod audit_log;
 pub mod auth;
 mod caller;
 mod documented_json;
+mod entity_tag;
 mod error;
 mod extract;
 mod health;
+mod mail_access;
 mod metrics;
 mod openapi;
+mod problem;
 mod progress;
 mod qr_code;
 mod recorded_changes;

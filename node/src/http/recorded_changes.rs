@@ -8,6 +8,7 @@ use super::audit::{Client, client_name};
 use super::audit_log::{RecordedChange, TOKEN_ACTOR, store};
 use super::caller::Caller;
 use super::error::ApiError;
+use super::mail_access::MailAccess;
 use super::state::ApiState;
 use crate::limits;
 use axum::Router;
@@ -22,7 +23,8 @@ use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
 /// Objects with values to compare, by their routes. The first one that a route begins with counts.
-const VIEWS: [&str; 13] = [
+const VIEWS: [&str; 14] = [
+    "/accounts/{address}/personal-aliases",
     "/accounts/{address}/tokens",
     "/accounts/{address}/hold",
     "/accounts/{address}/role",
@@ -53,6 +55,9 @@ const READS_MAIL: [&str; 3] = [
     "/accounts/{address}/deleted/{mailbox}/messages",
 ];
 
+/// Changes by which the admin token opens mail, besides those that their handlers mark.
+const OPENS_MAIL: [&str; 2] = ["POST /accounts/{address}/app-passwords", "PUT /accounts/{address}/shares"];
+
 /// Fields of requests that are never stored.
 const SECRETS: [&str; 6] = ["code", "password", "password_hash", "temporary_password", "current", "new"];
 
@@ -82,6 +87,19 @@ impl RecordedRoute {
         (path, summary): (&'static str, &'static str),
     ) -> Self {
         Self { admin: admin.clone(), views: views.clone(), path, summary }
+    }
+
+    /// Returns the address or name in the path. For an account that is its own address, also if the path has a domain
+    /// alias: its owner finds the entry by it.
+    async fn named_object(&self, parameters: &RawPathParams) -> Option<String> {
+        let (_, named) = parameters.iter().find(|(name, _)| ["address", "name"].contains(name))?;
+        if self.path.starts_with("/accounts/")
+            && let Ok(address) = named.parse()
+            && let Ok(Some(account)) = self.admin.directory.account_by_address(&address).await
+        {
+            return Some(account.address.to_string());
+        }
+        Some(named.to_owned())
     }
 
     /// Returns the fields of the object that a request changes; nothing if it does not exist.
@@ -134,30 +152,29 @@ pub(super) async fn record(
         Err(refusal) => return refusal.into_response(),
     };
     let before = if reads_mail { Map::new() } else { route.view(&path).await };
+    let named = route.named_object(&parameters).await;
     let response = next.run(request).await;
     if !response.status().is_success() {
         return response;
     }
     let after = if reads_mail { Map::new() } else { route.view(&path).await };
-    let objects: Vec<String> = parameters
-        .iter()
-        .filter(|(name, _)| ["address", "name"].contains(name))
-        .take(1)
-        .map(|(_, value)| value.to_owned())
-        .chain(new_objects(&body, route.path.ends_with("domains")))
-        .collect();
+    let objects = named.into_iter().chain(new_objects(&body, route.path.ends_with("domains"))).collect();
+    let mail_access = reads_mail
+        || (caller.signed_in().is_none() && OPENS_MAIL.contains(&action.as_str()))
+        || response.extensions().get::<MailAccess>().is_some_and(|access| access.is_used);
     let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let values = changed_values(&before, &after, &body);
     let summary = route.summary.to_owned();
-    store(&audit, RecordedChange { actor, client, action, summary, objects, values }).await;
+    store(&audit, RecordedChange { actor, client, action, summary, objects, values, mail_access }).await;
     response
 }
 
 /// Reads the body of a JSON request, and returns it beside the same request.
 async fn buffered(request: Request) -> Result<(Request, Value), ApiError> {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    if !kind.is_some_and(|kind| kind.to_ascii_lowercase().starts_with("application/json")) {
+    // Handlers also accept types such as `application/merge-patch+json`.
+    if !kind.is_some_and(|kind| kind.to_ascii_lowercase().contains("json")) {
         return Ok((request, Value::Null));
     }
     let (parts, body) = request.into_parts();

@@ -14,7 +14,7 @@ use sterna_storage::types::Secret;
 use super::error::ApiError;
 use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
-use super::{access, auth, health, metrics, openapi, routes};
+use super::{access, auth, health, metrics, openapi, problem, routes};
 use crate::console;
 use crate::jmap;
 use crate::limits;
@@ -29,6 +29,7 @@ pub(super) fn router(admin: Arc<ApiState>) -> Router {
         .merge(health::routes(admin.health.clone()))
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(&admin, Entrance::Private))
 }
 
@@ -37,6 +38,7 @@ pub(crate) fn public_routes(admin: &Arc<ApiState>) -> Router {
     api(admin, Entrance::Public)
         .merge(console::routes())
         .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(admin, Entrance::Public))
 }
 
@@ -92,6 +94,7 @@ pub(super) fn region_router(state: RegionState, token: Secret<String>, health: R
         .nest("/api/v1", api)
         .merge(health::routes(health))
         .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
         .layer(DefaultBodyLimit::max(limits::ADMIN_REQUEST_OCTETS))
 }
 

@@ -11,8 +11,8 @@ use super::access::Access;
 use super::api::{
     account, account_list, alias, app_password, audit, backups, bodies, check_results, checks, client_setup,
     cluster, deleted, devices, dns_records, domain, domain_alias, group, hold, import, mail_export,
-    mail_import, mailbox, password, queue, queue_filter, region, region_merge, relay_recipients, report,
-    role, scripts, search, second_factor, session, settings, share, tokens, trace,
+    mail_import, mailbox, password, personal_alias, queue, queue_filter, region, region_merge,
+    relay_recipients, report, role, scripts, search, second_factor, session, settings, share, tokens, trace,
 };
 use super::auth;
 use super::openapi::describe::{Described, Description};
@@ -209,9 +209,18 @@ fn accounts() -> [Route; 22] {
     ]
 }
 
-fn aliases() -> [Route; 5] {
-    use Access::{Address, Admins};
+fn aliases() -> [Route; 8] {
+    use Access::{Account, Address, Admins};
+    let personal = "/accounts/{address}/personal-aliases";
     [
+        get(personal, Account, "Lists personal aliases", personal_alias::list),
+        post(personal, Account, "Creates a personal alias", personal_alias::create),
+        delete(
+            "/accounts/{address}/personal-aliases/{alias}",
+            Account,
+            "Deletes a personal alias",
+            personal_alias::delete,
+        ),
         post("/aliases", Admins, "Creates an alias", alias::create),
         get("/aliases/{address}", Address, "Shows an alias", alias::show),
         put("/aliases/{address}", Address, "Replaces the targets of an alias", alias::update),
@@ -236,11 +245,12 @@ fn groups() -> [Route; 8] {
 }
 
 /// Routes for queued messages, reports of other mail systems, the message trace and the audit log.
-fn queue() -> [Route; 13] {
+fn queue() -> [Route; 14] {
     use Access::{Admins, Everyone, Server};
     [
         get("/queue", Admins, "Lists queued messages", queue_filter::list),
         post("/queue/actions/{action}", Admins, "Acts on all selected messages", queue_filter::act),
+        post("/queue/redirect/{to}", Server, "Sends the selected messages elsewhere", queue_filter::redirect),
         get("/queue/counts", Server, "Counts queued messages", queue::counts),
         get("/queue/{id}", Admins, "Shows a queued message", queue::show),
         delete("/queue/{id}", Admins, "Deletes a queued message", queue::cancel),

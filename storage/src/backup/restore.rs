@@ -209,7 +209,17 @@ impl AccountRestore<'_> {
                 self.directory.activate_script(account.id, Some(&name)).await?;
             }
         }
-        for alias in self.aliases_of(&old.address).await? {
+        let personal = self.backup.directory.personal_aliases(old.id).await?;
+        for alias in &personal {
+            // The domain may allow fewer by now. One that has expired is deleted again within a minute.
+            match self.directory.create_personal_alias(account.id, alias).await {
+                Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
+                created => created?,
+            }
+        }
+        let mut ordinary = self.aliases_of(&old.address).await?;
+        ordinary.retain(|alias| personal.iter().all(|own| own.address != alias.address));
+        for alias in ordinary {
             match self.directory.create_alias(&alias).await {
                 Err(Error::Exists(_)) => {}
                 created => created?,

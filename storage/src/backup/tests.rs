@@ -218,10 +218,19 @@ async fn single_message_and_deleted_account_return() {
     home.directory.activate_script(ann.0, Some("main")).await.expect("active");
     let alias = Alias { address: address("info@a.example"), targets: vec![address("ann@a.example")] };
     home.directory.create_alias(&alias).await.expect("made");
+    let allow = |domain: &mut crate::directory::Domain| {
+        domain.personal_aliases = 1;
+        Ok(())
+    };
+    home.directory.update_domain(alias.address.domain(), allow).await.expect("changed");
+    let expires = Some(Timestamp::now().plus(Duration::from_secs(3600)));
+    let personal = crate::directory::PersonalAlias { address: address("shop.1@a.example"), expires };
+    home.directory.create_personal_alias(ann.0, &personal).await.expect("made");
     let before = mail_of(&home.mail, ann.0).await;
     let backup = home.back_up().await;
     home.directory.delete_account(ann.0).await.expect("deleted");
     home.directory.delete_alias(&alias.address).await.expect("deleted");
+    home.directory.forget_deleted_account(ann.0).await.expect("forgotten");
     home.mail.delete_account(ann.0).await.expect("deleted");
 
     let filter: HeaderFilter = Arc::new(|header| header.windows(6).any(|part| part == b"<30-3@"));
@@ -234,6 +243,7 @@ async fn single_message_and_deleted_account_return() {
     assert_eq!(account.password_hash.as_ref().expect("kept").expose(), "hash");
     assert_eq!(home.directory.active_script(account.id).await.expect("reads").as_deref(), Some(&script));
     assert_eq!(home.directory.alias(&alias.address).await.expect("reads"), Some(alias));
+    assert_eq!(home.directory.personal_aliases(account.id).await.expect("reads"), [personal]);
     assert_eq!(mail_of(&home.mail, account.id).await, before);
     let missing = home.target.open(Some(backup.at.minus(Duration::from_secs(1)))).await;
     assert!(matches!(missing, Err(Error::NotFound(_))));

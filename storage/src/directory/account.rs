@@ -109,6 +109,7 @@ impl Directory {
         self.change(async |tx| {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let before: Account = AccountRecord::decode(&value)?.into();
+            self.precondition.check("the account", &before)?;
             let mut account = before.clone();
             update(&mut account)?;
             account.id = before.id;
@@ -147,6 +148,7 @@ impl Directory {
             let missing = || Error::NotFound(format!("account {id}").into());
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let account: Account = AccountRecord::decode(&value)?.into();
+            self.precondition.check("the account", &account)?;
             let (domain, address) = (account.domain, account.address);
             if tx.get(&keys::held(id)).await?.is_some() {
                 return Err(held_error(&address));
@@ -212,8 +214,9 @@ impl Directory {
         entries.iter().map(|(_, value)| R::decode(value).map(Into::into)).collect()
     }
 
-    /// Removes the record of a deleted account. To be called once all its mail is removed.
+    /// Removes the record of a deleted account, and its personal aliases. To be called once all its mail is removed.
     pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
+        self.delete_all_indexed(keys::owned_aliases(id)).await?;
         self.shared
             .database
             .run(async |tx| {
@@ -292,13 +295,19 @@ fn taken(address: &Address) -> Error {
     Error::Exists(format!("address {address}").into())
 }
 
-pub(super) fn check(account: &Account) -> Result<()> {
-    if account.name.len() > limits::ACCOUNT_NAME_OCTETS || account.name.chars().any(char::is_control) {
-        let most = limits::ACCOUNT_NAME_OCTETS;
-        return Err(Error::Invalid(
-            format!("a name has at most {most} octets and no control characters").into(),
-        ));
+/// Checks the name of a person or group.
+pub fn check_display_name(name: &str) -> Result<()> {
+    let most = limits::ACCOUNT_NAME_OCTETS;
+    match name.len() > most || name.chars().any(char::is_control) {
+        true => {
+            Err(Error::Invalid(format!("a name has at most {most} octets and no control characters").into()))
+        }
+        false => Ok(()),
     }
+}
+
+pub(super) fn check(account: &Account) -> Result<()> {
+    check_display_name(&account.name)?;
     if account.shared && account.password_hash.is_some() {
         return Err(Error::Invalid("a shared mailbox has no password: its members log in".into()));
     }
@@ -306,7 +315,7 @@ pub(super) fn check(account: &Account) -> Result<()> {
 }
 
 /// Checks the targets of an alias, or the forward addresses of an account.
-pub(super) fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
+pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     if targets.len() > limits::ALIAS_TARGETS {
         let (is, most) = (targets.len(), limits::ALIAS_TARGETS);
         return Err(Error::TooLarge(format!("{is} targets, at most {most}").into()));

@@ -19,12 +19,15 @@ pub struct AdminRole {
     pub server: bool,
     /// These domains. Some may be deleted meanwhile; their ids are not reused.
     pub domains: BTreeSet<DomainId>,
+    /// Whether it may make changes that open the mail of other accounts to it, such as setting their passwords.
+    pub mail_access: bool,
 }
 
 impl AdminRole {
     /// Returns whether this role allows everything that the other one allows.
     pub fn covers(&self, other: &Self) -> bool {
-        self.server || (!other.server && self.domains.is_superset(&other.domains))
+        let has_domains = self.server || (!other.server && self.domains.is_superset(&other.domains));
+        has_domains && (self.mail_access || !(other.mail_access && other.is_any()))
     }
 
     /// Returns whether the role allows anything.
@@ -38,6 +41,9 @@ pub(super) struct AdminRoleRecord {
     account: u64,
     server: bool,
     domains: Vec<u64>,
+    /// Negative, since the roles of earlier releases have the access.
+    #[serde(default)]
+    lacks_mail_access: bool,
 }
 
 impl Record for AdminRoleRecord {
@@ -46,7 +52,8 @@ impl Record for AdminRoleRecord {
 
 impl From<AdminRoleRecord> for AdminRole {
     fn from(record: AdminRoleRecord) -> Self {
-        Self { server: record.server, domains: record.domains.into_iter().map(DomainId).collect() }
+        let domains = record.domains.into_iter().map(DomainId).collect();
+        Self { server: record.server, domains, mail_access: !record.lacks_mail_access }
     }
 }
 
@@ -67,7 +74,9 @@ impl Directory {
             return Err(Error::TooLarge(text.into()));
         }
         let domains = role.domains.iter().map(|id| id.0).collect();
-        let value = encode_bounded(&AdminRoleRecord { account: account.0, server: role.server, domains })?;
+        let (server, lacks_mail_access) = (role.server, !role.mail_access);
+        let value =
+            encode_bounded(&AdminRoleRecord { account: account.0, server, domains, lacks_mail_access })?;
         let is_any = role.is_any();
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
@@ -95,5 +104,17 @@ impl Directory {
             Ok((AccountId(record.account), record.into()))
         };
         entries.iter().map(|(_, value)| read(value)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn role_of_earlier_release_has_mail_access() {
+        // Version, account 7, not the server, the domain 3.
+        let role = AdminRole::from(AdminRoleRecord::decode(&[1, 7, 0, 1, 3]).expect("valid"));
+        assert_eq!(role, AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true });
     }
 }

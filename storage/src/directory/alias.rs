@@ -5,7 +5,9 @@ use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::keys;
 use super::model::{Alias, Page};
+use super::personal_alias::disown;
 use super::records::AddressRecord;
+use super::revision::Precondition;
 use super::store::{Directory, encode_bounded};
 use crate::kv::Transaction;
 use crate::kv::record::Record;
@@ -19,16 +21,18 @@ impl Directory {
         self.change(async |tx| {
             let domain = domain_in(tx, alias.address.domain()).await?;
             let touched = claim_address(tx, domain, &alias.address, &AddressRecord::from(alias)).await?;
+            disown(tx, domain, &alias.address).await?;
             change_log::append(tx, vec![touched]).await
         })
         .await
     }
 
-    /// Replaces the targets of an alias.
+    /// Replaces the targets of an alias. A personal one becomes an ordinary one.
     pub async fn update_alias(&self, alias: &Alias) -> Result<()> {
         check(alias)?;
         self.change(async |tx| {
-            let domain = existing(tx, &alias.address).await?;
+            let domain = existing(tx, &alias.address, &self.precondition).await?;
+            disown(tx, domain, &alias.address).await?;
             let value = encode_bounded(&AddressRecord::from(alias))?;
             tx.set(keys::address_of(domain, &alias.address), value);
             change_log::append(tx, vec![CacheKey::Address(domain, keys::folded(alias.address.local_part()))])
@@ -40,7 +44,8 @@ impl Directory {
     /// Deletes an alias.
     pub async fn delete_alias(&self, address: &Address) -> Result<()> {
         self.change(async |tx| {
-            let domain = existing(tx, address).await?;
+            let domain = existing(tx, address, &self.precondition).await?;
+            disown(tx, domain, address).await?;
             tx.clear(keys::address_of(domain, address));
             change_log::append(tx, vec![CacheKey::Address(domain, keys::folded(address.local_part()))]).await
         })
@@ -81,13 +86,15 @@ impl Directory {
     }
 }
 
-/// Returns the domain of an existing alias.
-async fn existing(tx: &mut Transaction, address: &Address) -> Result<DomainId> {
+/// Returns the domain of an existing alias that meets the precondition.
+async fn existing(tx: &mut Transaction, address: &Address, precondition: &Precondition) -> Result<DomainId> {
     let domain = domain_in(tx, address.domain()).await?;
     match tx.get(&keys::address_of(domain, address)).await? {
         None => Err(Error::NotFound(format!("alias {address}").into())),
         Some(value) => match AddressRecord::decode(&value)? {
-            AddressRecord::Alias(..) => Ok(domain),
+            AddressRecord::Alias(address, targets) => {
+                precondition.check("the alias", &Alias { address, targets }).map(|()| domain)
+            }
             AddressRecord::Account(_) => Err(Error::Invalid(format!("{address} is an account").into())),
             AddressRecord::Group(_) => Err(Error::Invalid(format!("{address} is a group").into())),
             AddressRecord::Relayed => Err(Error::NotFound(format!("alias {address}").into())),

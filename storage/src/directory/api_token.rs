@@ -40,7 +40,7 @@ impl ApiToken {
     pub fn restrict(&self, role: AdminRole) -> AdminRole {
         let Some(domains) = &self.domains else { return role };
         let allowed = domains.iter().filter(|domain| role.server || role.domains.contains(domain));
-        AdminRole { server: false, domains: allowed.copied().collect() }
+        AdminRole { server: false, domains: allowed.copied().collect(), mail_access: role.mail_access }
     }
 }
 

@@ -10,6 +10,7 @@ use super::change_log::Change;
 use super::group::GroupRecord;
 use super::group_members::GroupMemberRecord;
 use super::keys;
+use super::personal_alias::PersonalAliasRecord;
 use super::records::{
     AccountRecord, AddressRecord, DeletedAccountRecord, DomainRecord, NameRecord, SettingsRecord,
 };
@@ -40,6 +41,9 @@ pub(crate) const CHECKS: &[Check] = &[
 
 /// Check of the tokens for the admin API.
 pub(crate) const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
+
+/// Check of personal aliases.
+pub(crate) const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))

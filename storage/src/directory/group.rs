@@ -3,13 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::account::claim_address;
+use super::account::{check_display_name, claim_address};
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::keys;
 use super::lookup::Lookup;
 use super::model::Page;
 use super::records::AddressRecord;
+use super::revision::{self, Revised};
 use super::store::{Directory, encode_bounded};
 use crate::kv::record::Record;
 use crate::kv::{DataFormat, Transaction};
@@ -119,6 +120,12 @@ impl From<&AddressGroup> for GroupRecord {
     }
 }
 
+impl Revised for AddressGroup {
+    fn revision(&self) -> String {
+        revision::of_record(&GroupRecord::from(self))
+    }
+}
+
 impl From<GroupRecord> for AddressGroup {
     fn from(record: GroupRecord) -> Self {
         Self {
@@ -219,6 +226,10 @@ impl Directory {
             let before = group_in(tx, &found).await?;
             let mut group = before.clone();
             update(&mut group);
+            // A retry after a commit with an unknown result finds its own change.
+            if group != before {
+                self.precondition.check("the group", &before)?;
+            }
             let group = AddressGroup {
                 id: before.id,
                 domain: before.domain,
@@ -235,9 +246,10 @@ impl Directory {
         write.await
     }
 
-    /// Deletes a group with its members.
+    /// Deletes a group with its members. That takes several transactions: a precondition is checked before the first.
     pub async fn delete_group(&self, address: &Address) -> Result<()> {
         let group = self.existing_group(address).await?;
+        self.precondition.check("the group", &group)?;
         let (domain, id) = (group.domain, group.id);
         // Members first: if this fails half-way, the group is still there to be deleted again.
         for range in [keys::group_members(domain, id, None), keys::group_tokens(domain, id)] {
@@ -325,12 +337,7 @@ fn check(group: &AddressGroup) -> Result<()> {
     if contains(&group.owners, &group.address) {
         return Err(Error::Invalid("a group cannot own itself".into()));
     }
-    if group.name.len() > limits::ACCOUNT_NAME_OCTETS || group.name.chars().any(char::is_control) {
-        let most = limits::ACCOUNT_NAME_OCTETS;
-        return Err(Error::Invalid(
-            format!("a name has at most {most} octets and no control characters").into(),
-        ));
-    }
+    check_display_name(&group.name)?;
     let local_part = group.address.local_part();
     let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"-_.".contains(&octet);
     let is_label = local_part.split('.').all(|label| !label.is_empty());

@@ -12,7 +12,9 @@ use super::domain::domain_in;
 use super::group::{AddressGroup, contains};
 use super::keys;
 use super::model::{Account, Alias};
+use super::personal_alias::disown;
 use super::records::{AccountRecord, AddressRecord};
+use super::revision::Precondition;
 use super::store::{Directory, encode_bounded};
 use crate::kv::record::Record;
 use crate::kv::{RangeOptions, Transaction};
@@ -48,7 +50,7 @@ impl Directory {
         let (former, database) = (keys::former_address(account.id, &old), &self.shared.database);
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {
-            self.replace_in_groups(&old, new).await?;
+            self.only_if(Precondition::default()).replace_in_groups(&old, new).await?;
             let finish = database.run_idempotent(async |tx| {
                 check_exists(tx, account.id).await?;
                 tx.set(former.clone(), Bytes::new());
@@ -64,6 +66,7 @@ impl Directory {
         self.change(async |tx| {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let mut account: Account = AccountRecord::decode(&value)?.into();
+            self.precondition.check("the account", &account)?;
             let domain = account.domain;
             // Its bodies are encrypted with the key of the domain.
             if domain_in(tx, new.domain()).await? != domain {
@@ -140,6 +143,7 @@ async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) ->
         && targets.iter().all(|target| target.lookup_key() == old.lookup_key())
     {
         tx.clear(keys::address_of(domain, new));
+        disown(tx, domain, new).await?;
     }
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
     let alias = Alias { address: old.clone(), targets: vec![new.clone()] };

@@ -13,6 +13,7 @@ use super::cache_invalidator::CacheInvalidator;
 use super::change_log::{self, CacheKey};
 use super::model::Settings;
 use super::records::SettingsRecord;
+use super::revision::Precondition;
 use super::{keys, model::Page};
 use crate::kv::data_loss::{IdAllocator, PendingSkip};
 use crate::kv::database::TransactionFn;
@@ -26,6 +27,8 @@ use crate::{Error, Result, limits};
 #[derive(Clone)]
 pub struct Directory {
     pub(super) shared: Arc<Shared>,
+    /// See [`Directory::only_if`].
+    pub(super) precondition: Precondition,
 }
 
 /// Settings of the directory on a node.
@@ -99,7 +102,14 @@ impl Directory {
                 ids,
                 _stop,
             }),
+            precondition: Precondition::default(),
         }
+    }
+
+    /// Returns a handle that updates, renames or deletes an account, domain, alias, group or the settings only if that
+    /// object meets the precondition, and fails with `Changed` otherwise. The transaction of the change compares them.
+    pub fn only_if(&self, precondition: Precondition) -> Self {
+        Self { shared: self.shared.clone(), precondition }
     }
 
     /// Returns the version of the latest change in the local replica; `None` without a readable one.
@@ -139,6 +149,7 @@ impl Directory {
     pub async fn update_settings(&self, update: impl Fn(&mut Settings) + Send + Sync) -> Result<Settings> {
         self.change(async |tx| {
             let mut settings = settings_in(tx).await?;
+            self.precondition.check("the set of global settings", &settings)?;
             update(&mut settings);
             tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
             change_log::append(tx, vec![CacheKey::Settings]).await

@@ -23,6 +23,7 @@ pub fn all_checks() -> Vec<Check> {
         directory::fuzzing::TOKEN_CHECKS,
         mailstore::fuzzing::DEVICE_CHECKS,
         crate::doctor::CHECKS,
+        directory::fuzzing::ALIAS_CHECKS,
     ]
     .concat()
 }

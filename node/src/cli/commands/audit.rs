@@ -29,6 +29,9 @@ impl ApiCommands {
         let [at, actor, summary, client] = ["at", "actor", "summary", "client"].map(|name| cell(item, name));
         let objects = cell(item, "objects");
         self.output.say(format!("{at}  {actor}  {summary}: {objects}  from {client}"))?;
+        if item["mail_access"] == true {
+            self.output.say("    access to mail")?;
+        }
         for change in item["changes"].as_array().into_iter().flatten() {
             let [field, old, new] = ["field", "old", "new"].map(|name| cell(change, name));
             self.output.say(format!("    {field}: {old} -> {new}"))?;

@@ -11,7 +11,7 @@ use sterna_storage::types::DomainName;
 use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
 use crate::cli::api_client::{Client, percent_encode};
-use crate::http::types::{AdministratorView, AliasDomainView, AliasView, TypedAddress};
+use crate::http::types::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress};
 
 /// Reads all domains, or only some.
 pub(super) async fn current(
@@ -38,8 +38,10 @@ pub(super) async fn current(
             state.accounts.insert(self::name(&account, "address")?, parse::<AccountState>(account)?);
         }
         for alias in client.list_all(&format!("{path}/aliases")).await? {
-            let AliasView { address, targets } = serde_json::from_value(alias)?;
-            state.aliases.insert(address, targets.into_iter().collect());
+            // Personal ones are the affair of their owners.
+            if let AliasDetails { address, targets, personal: false, .. } = serde_json::from_value(alias)? {
+                state.aliases.insert(address, targets.into_iter().collect());
+            }
         }
         for mut group in client.list_all(&format!("{path}/groups")).await? {
             let address: TypedAddress = self::name(&group, "address")?;

@@ -6,14 +6,18 @@ use axum::Json;
 use sterna_gateway::login::StoredPassword;
 use sterna_gateway::login::password::is_usable_hash;
 use sterna_storage::Result;
-use sterna_storage::directory::{Account, NewAccount, TemporaryPassword, held_error};
+use sterna_storage::directory::{
+    Account, NewAccount, TemporaryPassword, check_display_name, check_targets, held_error,
+};
 use sterna_storage::mailstore::Usage;
 use sterna_storage::types::{Address, DomainName, Secret, Timestamp};
 
 use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::mail_access::Marked;
 use crate::http::reply::Created;
 use crate::http::state::{ApiState, Context};
 use crate::http::types::{
@@ -39,20 +43,23 @@ pub(in crate::http) async fn create(
 ) -> ApiResult<Created<WithPropagation<AccountView>>> {
     let NewAccountView { address, name, password, password_hash, quota_octets, shared } = given.0;
     let address = address.into_inner();
-    caller.check_domain(&admin, address.domain()).await?;
+    caller.check_domain(&admin, address.domain()).await.in_field("address")?;
+    check_display_name(&name).in_field("name")?;
     let (password_hash, scram) = match (password, password_hash) {
         (Some(_), Some(_)) => {
-            return Err(ApiError::invalid("give either password or password_hash, not both"));
+            return Err(ApiError::invalid("give either password or password_hash, not both")
+                .in_field("password_hash"));
         }
         (Some(password), None) => {
-            let stored = store(&admin, &address, Secret::new(password)).await?;
+            let stored = store(&admin, &address, Secret::new(password)).await.in_field("password")?;
             (Some(stored.hash), stored.scram.into_iter().collect())
         }
         (None, hash) => (check_password_hash(hash)?, Vec::new()),
     };
     let new = NewAccount { name, password_hash, quota_octets, shared, scram, ..NewAccount::at(address) };
     let mailboxes = |id, domain| admin.mail.init_account(id, domain);
-    let account = admin.directory.create_account(new, mailboxes).await?;
+    let field = if shared && new.password_hash.is_some() { "shared" } else { "address" };
+    let account = admin.directory.create_account(new, mailboxes).await.in_field(field)?;
     tracing::info!(account = %account.address, "account created");
     Ok(Created(admin.changed(AccountView::from(&account)).await))
 }
@@ -62,7 +69,7 @@ pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Op
     match hash {
         Some(hash) if !is_usable_hash(&hash) => Err(ApiError::invalid(
             "password_hash: unknown or too expensive: argon2, bcrypt, SHA-crypt, SSHA and PBKDF2 are accepted",
-        )),
+        ).in_field("password_hash")),
         hash => Ok(hash.map(Secret::new)),
     }
 }
@@ -85,10 +92,13 @@ pub(super) async fn store(
 pub(in crate::http) async fn show(
     admin: Context,
     address: ApiPath<Address>,
-) -> ApiResult<Json<AccountDetails>> {
+) -> ApiResult<Tagged<Json<AccountDetails>>> {
     let account = load_or_404(&admin, &address.0).await?;
     let Usage { octets: used_octets, messages } = admin.mail.usage(account.id).await?;
-    Ok(Json(AccountDetails { account: AccountView::from(&account), used_octets, messages }))
+    Ok(Tagged::new(
+        &*account,
+        Json(AccountDetails { account: AccountView::from(&account), used_octets, messages }),
+    ))
 }
 
 pub(in crate::http) async fn load_or_404(admin: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {
@@ -100,22 +110,27 @@ pub(in crate::http) async fn update(
     admin: Context,
     caller: Caller,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     change: ApiJson<AccountChange>,
-) -> ApiResult<Json<WithPropagation<AccountView>>> {
+) -> ApiResult<Marked<Tagged<Json<WithPropagation<AccountView>>>>> {
     let account = load_or_404(&admin, &address.0).await?;
     let change = change.0;
     let fields = changed_fields(&change);
     if !caller.is_server_admin() && change.recipients_per_day.is_some() {
-        return Err(ApiError::forbidden("only administrators of the server change recipients_per_day"));
+        let text = "only administrators of the server change recipients_per_day";
+        return Err(ApiError::forbidden(text).in_field("recipients_per_day"));
     }
+    let mail_access = caller.access_mail(account.id, opening_field(&change, &account))?;
+    change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
     let forward = change.forward.map(into_addresses);
-    caller.check_targets(&admin, forward.iter().flatten(), &account.forward).await?;
+    check_targets(&account.address, forward.as_deref().unwrap_or_default()).in_field("forward")?;
+    caller.check_targets(&admin, forward.iter().flatten(), &account.forward).await.in_field("forward")?;
     let mut scram = Vec::new();
     let password_hash = match change.password {
         None => None,
         Some(None) => Some(None),
         Some(Some(password)) => {
-            let stored = store(&admin, &account.address, Secret::new(password)).await?;
+            let stored = store(&admin, &account.address, Secret::new(password)).await.in_field("password")?;
             scram.extend(stored.scram);
             Some(Some(stored.hash))
         }
@@ -124,7 +139,9 @@ pub(in crate::http) async fn update(
         None => None,
         Some(None) => Some(None),
         Some(Some(password)) => {
-            let stored = store(&admin, &account.address, Secret::new(password)).await?;
+            let stored = store(&admin, &account.address, Secret::new(password))
+                .await
+                .in_field("temporary_password")?;
             scram.extend(stored.scram);
             let expires = Timestamp::now().plus(limits::TEMPORARY_PASSWORD_LIFETIME);
             Some(Some(TemporaryPassword { hash: stored.hash, expires }))
@@ -154,31 +171,46 @@ pub(in crate::http) async fn update(
         account.recipients_per_day = change.recipients_per_day.unwrap_or(account.recipients_per_day);
         Ok(())
     };
-    let account = admin.directory.update_account(account.id, apply).await?;
+    let account = admin.directory.only_if(if_match.0).update_account(account.id, apply).await?;
     tracing::info!(account = %account.address, fields, "account changed");
     if matches!(temporary_password, Some(Some(_))) {
         tracing::info!(account = %account.address, "temporary password created");
     }
-    Ok(admin.changed(AccountView::from(&account)).await)
+    Ok(Marked(mail_access, Tagged::new(&*account, admin.changed(AccountView::from(&account)).await)))
+}
+
+/// Returns the field of a change that lets its author read the mail of the account, if it has one.
+fn opening_field(change: &AccountChange, account: &Account) -> Option<&'static str> {
+    let is_known =
+        |target: &Address| account.forward.iter().any(|known| known.lookup_key() == target.lookup_key());
+    let fields = [
+        ("password", matches!(change.password, Some(Some(_)))),
+        ("temporary_password", matches!(change.temporary_password, Some(Some(_)))),
+        ("forward", change.forward.iter().flatten().any(|target| !is_known(target))),
+    ];
+    fields.into_iter().find_map(|(field, opens)| opens.then_some(field))
 }
 
 pub(in crate::http) async fn rename(
     admin: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     given: ApiJson<AccountRename>,
-) -> ApiResult<Json<WithPropagation<AccountView>>> {
-    let account = admin.directory.rename_account(&address.0, &given.0.address).await?;
+) -> ApiResult<Tagged<Json<WithPropagation<AccountView>>>> {
+    let directory = admin.directory.only_if(if_match.0);
+    let account = directory.rename_account(&address.0, &given.0.address).await.in_field("address")?;
     tracing::info!(account = %account.address, old = %address.0, "account renamed");
-    Ok(admin.changed(AccountView::from(&account)).await)
+    Ok(Tagged::new(&*account, admin.changed(AccountView::from(&account)).await))
 }
 
 pub(in crate::http) async fn delete(
     admin: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&admin, &address.0).await?;
     check_not_held(&admin, &account).await?;
-    admin.directory.delete_account(account.id).await?;
+    admin.directory.only_if(if_match.0).delete_account(account.id).await?;
     tracing::info!(account = %account.address, "account deleted");
     Ok(admin.changed(Empty {}).await)
 }

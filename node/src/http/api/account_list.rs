@@ -10,6 +10,7 @@ use sterna_storage::limits::DIRECTORY_PAGE_ITEMS;
 use sterna_storage::types::{AccountId, DomainId};
 
 use super::domain::load_or_404;
+use super::list_search::SearchText;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
@@ -26,7 +27,7 @@ pub(in crate::http) async fn search(
 ) -> ApiResult<Json<Page<AccountDetails>>> {
     let AccountQuery { domain, search, after, limit } = query.0;
     let limit = limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
-    let search = search.map(|text| text.trim().to_lowercase()).filter(|text| !text.is_empty());
+    let search = SearchText::new(search.as_deref());
     let domain = match domain {
         Some(name) => {
             caller.check_domain(&admin, &name).await?;
@@ -34,15 +35,16 @@ pub(in crate::http) async fn search(
         }
         None => None,
     };
-    if let (Some(domain), None) = (&domain, &search) {
+    if let (Some(domain), true) = (&domain, search.is_empty()) {
         let page = admin.directory.accounts(&domain.name, after.as_deref(), limit).await?;
         return Ok(Json(Page { items: with_usage(&admin, page.items).await?, next: page.next }));
     }
     let after = after.map(|after| after.parse().map(AccountId)).transpose();
-    let after = after.map_err(|_| ApiError::invalid("after: not the value of `next` for this search"))?;
+    let after = after
+        .map_err(|_| ApiError::invalid("after: not the value of `next` for this search").in_field("after"))?;
     let domain = domain.map(|domain| domain.id);
     let is_selected = |account: &Account| {
-        is_in(account, domain, &caller) && search.as_ref().is_none_or(|text| matches(account, text))
+        is_in(account, domain, &caller) && (search.is_in(&account.address) || search.is_in(&account.name))
     };
     let (found, next) = scan(&admin, after, limit, is_selected).await?;
     Ok(Json(Page { items: with_usage(&admin, found).await?, next }))
@@ -50,10 +52,6 @@ pub(in crate::http) async fn search(
 
 fn is_in(account: &Account, domain: Option<DomainId>, caller: &Caller) -> bool {
     domain.is_none_or(|domain| account.domain == domain) && caller.administers(account.domain)
-}
-
-fn matches(account: &Account, text: &str) -> bool {
-    account.address.to_string().to_lowercase().contains(text) || account.name.to_lowercase().contains(text)
 }
 
 /// Reads accounts by their id until there are enough.

@@ -1,29 +1,48 @@
 //! Handlers for aliases, and for resolving an address.
 
 use axum::Json;
-use sterna_storage::directory::{Alias, Resolution};
-use sterna_storage::limits::DIRECTORY_PAGE_ITEMS;
+use sterna_storage::directory::{self, Alias, Resolution, check_targets};
 use sterna_storage::types::{Address, DomainName};
 
 use super::account::load_or_404;
+use super::list_search::{SearchText, select};
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::Created;
-use crate::http::state::Context;
+use crate::http::state::{ApiState, Context};
 use crate::http::types::{
-    AliasView, Empty, Page, PageQuery, ResolutionView, TypedAddress, WithPropagation, into_addresses,
+    AliasDetails, AliasView, Empty, Page, PageQuery, ResolutionView, SearchQuery, TypedAddress,
+    WithPropagation, into_addresses,
 };
-use crate::limits;
 
 pub(in crate::http) async fn list(
     admin: Context,
     name: ApiPath<DomainName>,
-    query: ApiQuery<PageQuery>,
-) -> ApiResult<Json<Page<AliasView>>> {
-    let limit = query.0.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS);
-    let page = admin.directory.aliases(&name.0, query.0.after.as_deref(), limit).await?;
-    Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
+    query: ApiQuery<SearchQuery>,
+) -> ApiResult<Json<Page<AliasDetails>>> {
+    let SearchQuery { search, after, limit } = query.0;
+    let search = SearchText::new(search.as_deref());
+    let is_found =
+        |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
+    let page = selected(&admin, &name.0, (after, limit), is_found).await?;
+    let domain = super::domain::load_or_404(&admin, &name.0).await?;
+    let personal = admin.directory.as_personal(domain.id, &page.items).await?;
+    Ok(Json(Page { items: page.items.into_iter().zip(personal).map(Into::into).collect(), next: page.next }))
+}
+
+/// Returns a page of some aliases of a domain, for `after` and `limit`.
+async fn selected(
+    admin: &ApiState,
+    domain: &DomainName,
+    page: (Option<String>, Option<usize>),
+    is_selected: impl Fn(&Alias) -> bool,
+) -> ApiResult<directory::Page<Alias>> {
+    let read = |after: Option<String>, limit| async move {
+        admin.directory.aliases(domain, after.as_deref(), limit).await
+    };
+    Ok(select(page, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected).await?)
 }
 
 pub(in crate::http) async fn create(
@@ -32,38 +51,45 @@ pub(in crate::http) async fn create(
     given: ApiJson<AliasView>,
 ) -> ApiResult<Created<WithPropagation<AliasView>>> {
     let alias = Alias::from(given.0);
-    caller.check_domain(&admin, alias.address.domain()).await?;
-    caller.check_targets(&admin, &alias.targets, &[]).await?;
-    admin.directory.create_alias(&alias).await?;
+    caller.check_domain(&admin, alias.address.domain()).await.in_field("address")?;
+    caller.check_targets(&admin, &alias.targets, &[]).await.in_field("targets")?;
+    check_targets(&alias.address, &alias.targets).in_field("targets")?;
+    let field = if alias.targets.is_empty() { "targets" } else { "address" };
+    admin.directory.create_alias(&alias).await.in_field(field)?;
     tracing::info!(alias = %alias.address, "alias created");
     Ok(Created(admin.changed(AliasView::from(alias)).await))
 }
 
-pub(in crate::http) async fn show(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<AliasView>> {
+pub(in crate::http) async fn show(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Tagged<Json<AliasView>>> {
     let alias = admin.directory.alias(&address.0).await?;
     let alias = alias.ok_or_else(|| ApiError::not_found(format!("alias {}", address.0)))?;
-    Ok(Json(alias.into()))
+    Ok(Tagged::new(&alias, Json(alias.clone().into())))
 }
 
 pub(in crate::http) async fn update(
     admin: Context,
     caller: Caller,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     targets: ApiJson<Vec<TypedAddress>>,
-) -> ApiResult<Json<WithPropagation<AliasView>>> {
+) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
     let alias = Alias { address: address.0, targets: into_addresses(targets.0) };
     let before = admin.directory.alias(&alias.address).await?.map_or(Vec::new(), |alias| alias.targets);
     caller.check_targets(&admin, &alias.targets, &before).await?;
-    admin.directory.update_alias(&alias).await?;
+    admin.directory.only_if(if_match.0).update_alias(&alias).await?;
     tracing::info!(alias = %alias.address, "alias changed");
-    Ok(admin.changed(AliasView::from(alias)).await)
+    Ok(Tagged::new(&alias, admin.changed(AliasView::from(alias.clone())).await))
 }
 
 pub(in crate::http) async fn delete(
     admin: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    admin.directory.delete_alias(&address.0).await?;
+    admin.directory.only_if(if_match.0).delete_alias(&address.0).await?;
     tracing::info!(alias = %address.0, "alias deleted");
     Ok(admin.changed(Empty {}).await)
 }
@@ -75,27 +101,9 @@ pub(in crate::http) async fn of_account(
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AliasView>>> {
     let account = load_or_404(&admin, &address.0).await?;
-    let limit = query.0.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).max(1);
-    let (mut items, mut after) = (Vec::new(), query.0.after);
-    let domain = account.address.domain();
-    for _ in 0..limits::ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
-        let page = admin.directory.aliases(domain, after.as_deref(), DIRECTORY_PAGE_ITEMS).await?;
-        for alias in page.items {
-            if !alias.targets.contains(&account.address) {
-                continue;
-            }
-            if items.len() == limit {
-                let next = items.last().map(|last: &AliasView| last.address.local_part().to_lowercase());
-                return Ok(Json(Page { items, next }));
-            }
-            items.push(alias.into());
-        }
-        after = page.next;
-        if after.is_none() {
-            break;
-        }
-    }
-    Ok(Json(Page { items, next: after }))
+    let leads_here = |alias: &Alias| alias.targets.contains(&account.address);
+    let page = selected(&admin, account.address.domain(), (query.0.after, query.0.limit), leads_here).await?;
+    Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
 pub(in crate::http) async fn resolve(

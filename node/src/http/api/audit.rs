@@ -85,6 +85,7 @@ fn view(id: QueueId, step: Step) -> AuditView {
         action: step.name,
         objects: Vec::new(),
         changes: Vec::new(),
+        mail_access: false,
     };
     for (name, value) in step.details {
         let (field, is_old) = match name.split_once(' ') {
@@ -96,6 +97,7 @@ fn view(id: QueueId, step: Step) -> AuditView {
                     "client" => entry.client = value,
                     "program" => entry.program = value,
                     "summary" => entry.summary = value,
+                    "mail_access" => entry.mail_access = true,
                     "object" => entry.objects.push(value),
                     _ => {}
                 }

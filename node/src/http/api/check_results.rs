@@ -65,7 +65,7 @@ pub(in crate::http) async fn findings(
 ) -> ApiResult<Json<Page<SubjectView>>> {
     let FindingsQuery { after, limit, attention } = query.0;
     if after.as_ref().is_some_and(|after| after.len() > DOCTOR_TEXT_OCTETS) {
-        return Err(ApiError::invalid("after is not the `next` of a page"));
+        return Err(ApiError::invalid("after is not the `next` of a page").in_field("after"));
     }
     let limit = limit.unwrap_or(DOCTOR_PAGE_SUBJECTS).clamp(1, DOCTOR_PAGE_SUBJECTS);
     let stored = admin.doctor.store().subjects(after.as_deref(), limit).await?;
@@ -122,5 +122,9 @@ pub(in crate::http) async fn reopen(admin: Context, id: ApiPath<String>) -> ApiR
 }
 
 fn check_id(id: &str) -> ApiResult<()> {
-    if Finding::is_id(id) { Ok(()) } else { Err(ApiError::invalid("id is not the id of a finding")) }
+    if Finding::is_id(id) {
+        Ok(())
+    } else {
+        Err(ApiError::invalid("id is not the id of a finding").in_field("id"))
+    }
 }

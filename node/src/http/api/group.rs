@@ -1,30 +1,38 @@
 //! Handlers for groups and mailing lists.
 
 use axum::Json;
-use sterna_storage::directory::{AddressGroup, NewGroup};
+use sterna_storage::Error;
+use sterna_storage::directory::{AddressGroup, NewGroup, check_display_name};
 use sterna_storage::limits::DIRECTORY_PAGE_ITEMS;
 use sterna_storage::types::{Address, DomainName};
 
 use super::account::load_or_404;
+use super::list_search::{SearchText, select};
 use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::Created;
 use crate::http::state::{ApiState, Context};
 use crate::http::types::{
     AddressGroupView, Empty, GroupChange, GroupMemberView, MembersChange, MembersChanged, NewGroupView, Page,
-    PageQuery, WithPropagation, into_addresses,
+    PageQuery, SearchQuery, WithPropagation, into_addresses,
 };
 use crate::limits;
 
 pub(in crate::http) async fn list(
     admin: Context,
     name: ApiPath<DomainName>,
-    query: ApiQuery<PageQuery>,
+    query: ApiQuery<SearchQuery>,
 ) -> ApiResult<Json<Page<AddressGroupView>>> {
-    let limit = query.0.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS);
-    let page = admin.directory.groups(&name.0, query.0.after.as_deref(), limit).await?;
+    let SearchQuery { search, after, limit } = query.0;
+    let (search, directory, name) = (SearchText::new(search.as_deref()), &admin.directory, &name.0);
+    let read =
+        |after: Option<String>, limit| async move { directory.groups(name, after.as_deref(), limit).await };
+    let cursor = |group: &AddressGroup| group.address.local_part().to_lowercase();
+    let is_found = |group: &AddressGroup| search.is_in(&group.address) || search.is_in(&group.name);
+    let page = select((after, limit), read, cursor, is_found).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
@@ -48,9 +56,11 @@ pub(in crate::http) async fn create(
 ) -> ApiResult<Created<WithPropagation<AddressGroupView>>> {
     let NewGroupView { address, list, owners } = given.0;
     let address = address.into_inner();
-    caller.check_domain(&admin, address.domain()).await?;
+    caller.check_domain(&admin, address.domain()).await.in_field("address")?;
+    let field =
+        if owners.is_empty() || owners.contains(&address.clone().into()) { "owners" } else { "address" };
     let new = NewGroup { address, is_list: list, owners: into_addresses(owners) };
-    let group = admin.directory.create_group(new).await?;
+    let group = admin.directory.create_group(new).await.in_field(field)?;
     tracing::info!(group = %group.address, "group created");
     Ok(Created(admin.changed(AddressGroupView::from(group)).await))
 }
@@ -58,8 +68,9 @@ pub(in crate::http) async fn create(
 pub(in crate::http) async fn show(
     admin: Context,
     address: ApiPath<Address>,
-) -> ApiResult<Json<AddressGroupView>> {
-    Ok(Json(existing(&admin, &address.0).await?.into()))
+) -> ApiResult<Tagged<Json<AddressGroupView>>> {
+    let group = existing(&admin, &address.0).await?;
+    Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
 async fn existing(admin: &ApiState, address: &Address) -> ApiResult<AddressGroup> {
@@ -70,10 +81,12 @@ async fn existing(admin: &ApiState, address: &Address) -> ApiResult<AddressGroup
 pub(in crate::http) async fn update(
     admin: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     change: ApiJson<GroupChange>,
-) -> ApiResult<Json<AddressGroupView>> {
+) -> ApiResult<Tagged<Json<AddressGroupView>>> {
     let fields = changed_fields(&change.0);
     let GroupChange { name, owners, senders, named_senders, send_as } = change.0;
+    name.as_deref().map(check_display_name).transpose().in_field("name")?;
     let (owners, named_senders) = (owners.map(into_addresses), named_senders.map(into_addresses));
     let apply = |group: &mut AddressGroup| {
         group.name = name.clone().unwrap_or_else(|| group.name.clone());
@@ -82,16 +95,21 @@ pub(in crate::http) async fn update(
         group.named_senders = named_senders.clone().unwrap_or_else(|| group.named_senders.clone());
         group.send_as = send_as.unwrap_or(group.send_as);
     };
-    let group = admin.directory.update_group(&address.0, apply).await?;
+    let group = match admin.directory.only_if(if_match.0).update_group(&address.0, apply).await {
+        // The name is checked above.
+        refused @ Err(Error::Invalid(_)) => refused.in_field("owners")?,
+        changed => changed?,
+    };
     tracing::info!(group = %group.address, fields, "group changed");
-    Ok(Json(group.into()))
+    Ok(Tagged::new(&group, Json(group.clone().into())))
 }
 
 pub(in crate::http) async fn delete(
     admin: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    admin.directory.delete_group(&address.0).await?;
+    admin.directory.only_if(if_match.0).delete_group(&address.0).await?;
     tracing::info!(group = %address.0, "group deleted");
     Ok(admin.changed(Empty {}).await)
 }

@@ -9,7 +9,7 @@ use sterna_storage::types::{Address, Secret};
 use super::account::{load_or_404, store};
 use crate::http::audit::Client;
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::session::password_mark;
 use crate::http::state::Context;
@@ -31,9 +31,9 @@ pub(in crate::http) async fn change(
     verified.map_err(|error| match error {
         LoginError::Unavailable => ApiError::unavailable(error.to_string()),
         LoginError::Locked { .. } => ApiError::locked(error.to_string()),
-        _ => ApiError::forbidden("the present password is wrong"),
+        _ => ApiError::forbidden("the present password is wrong").in_field("current"),
     })?;
-    let stored = store(&admin, &account.address, Secret::new(new)).await?;
+    let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
         account.password_hash = Some(stored.hash.clone());
         account.scram.extend(stored.scram.clone());

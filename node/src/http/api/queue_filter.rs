@@ -5,11 +5,15 @@ use std::time::Duration;
 
 use axum::Json;
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use sterna_gateway::checks::is_same_or_below;
 use sterna_gateway::deliver::Envelope;
 use sterna_gateway::deliver::envelope::Recipient;
+use sterna_gateway::deliver::redirect::{RedirectTarget, Redirected};
+use sterna_gateway::trace::steps;
 use sterna_storage::kv::record::Record as _;
 use sterna_storage::queue::ListedEntry;
+use sterna_storage::trace::Term;
 use sterna_storage::types::{QueueId, Timestamp};
 use sterna_storage::{Error, Result};
 
@@ -36,7 +40,7 @@ pub(in crate::http) async fn list(
     for _ in 0..limits::ADMIN_QUEUE_BATCHES {
         let wanted =
             if query.selects_all() && caller.is_server_admin() { limit } else { limits::ADMIN_QUEUE_BATCH };
-        let listed = admin.queue.list(after, wanted).await?;
+        let listed = candidates(&admin, &query, after, wanted).await?;
         if listed.is_empty() {
             return Ok(Json(Page { items, next: None }));
         }
@@ -63,14 +67,43 @@ pub(in crate::http) async fn act(
     action: ApiPath<Action>,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Lines<QueueActionResult>> {
-    let (admin, action, query) = (admin.0, action.0, query.0);
+    change_selected(admin, caller, query.0, Change::Action(action.0))
+}
+
+/// Sends the selected messages to another address or domain, and reports progress.
+pub(in crate::http) async fn redirect(
+    admin: Context,
+    caller: Caller,
+    to: ApiPath<String>,
+    query: ApiQuery<QueueQuery>,
+) -> ApiResult<Lines<QueueActionResult>> {
+    caller.require_mail_access()?;
+    let target = to.0.parse().map_err(ApiError::invalid)?;
+    change_selected(admin, caller, query.0, Change::Redirect(target))
+}
+
+/// What happens to each selected message.
+#[derive(Debug)]
+enum Change {
+    Action(Action),
+    Redirect(RedirectTarget),
+}
+
+fn change_selected(
+    admin: Context,
+    caller: Caller,
+    query: QueueQuery,
+    change: Change,
+) -> ApiResult<Lines<QueueActionResult>> {
+    let admin = admin.0;
+    query.id.as_deref().map(str::parse::<QueueId>).transpose()?;
     if query.selects_all() && query.all != Some(true) {
         return Err(ApiError::invalid("select messages, or set all=true"));
     }
     Ok(progress_response(async move |progress| {
         let (mut after, mut changed) = (None, 0);
         loop {
-            let listed = admin.queue.list(after, limits::ADMIN_QUEUE_BATCH).await?;
+            let listed = candidates(&admin, &query, after, limits::ADMIN_QUEUE_BATCH).await?;
             let Some(last) = listed.last() else { break };
             after = Some(last.entry.id);
             let now = admin.queue.now();
@@ -80,10 +113,7 @@ pub(in crate::http) async fn act(
                     selected.push(entry.entry.id);
                 }
             }
-            let results = stream::iter(selected).map(|id| {
-                let admin = admin.clone();
-                async move { carry_out(&admin, action, id).await }
-            });
+            let results = stream::iter(selected).map(|id| carry_out(&admin, &query, &change, id));
             let results: Vec<Result<bool>> =
                 results.buffer_unordered(limits::ADMIN_QUEUE_PARALLEL).collect().await;
             for result in results {
@@ -91,15 +121,63 @@ pub(in crate::http) async fn act(
             }
             progress.done(changed).await;
         }
-        tracing::info!(?action, changed, "action on selected messages of the queue");
+        tracing::info!(?change, changed, "action on selected messages of the queue");
         Ok(QueueActionResult { changed })
     }))
 }
 
-/// Returns whether the message was changed: it may have been delivered meanwhile, and a held one cannot be
-/// retried.
-async fn carry_out(admin: &ApiState, action: Action, id: QueueId) -> Result<bool> {
-    match queue::carry_out(admin, action, id).await {
+/// Returns the next messages that may match; none after the last one.
+async fn candidates(
+    admin: &ApiState,
+    query: &QueueQuery,
+    after: Option<QueueId>,
+    limit: usize,
+) -> Result<Vec<ListedEntry>> {
+    match query.id.as_deref().map(str::parse::<QueueId>).transpose()? {
+        None => admin.queue.list(after, limit).await,
+        Some(_) if after.is_some() => Ok(Vec::new()),
+        Some(id) => match admin.queue.entry(id).await {
+            Err(Error::NotFound(_)) => Ok(Vec::new()),
+            entry => Ok(vec![entry?]),
+        },
+    }
+}
+
+/// Replaces the recipients of a message that the query selects, and records that in the message trace.
+async fn redirect_one(
+    admin: &ApiState,
+    query: &QueueQuery,
+    target: &RedirectTarget,
+    id: QueueId,
+) -> Result<()> {
+    let (now, redirected) = (admin.queue.now(), Mutex::new(Vec::new()));
+    let rewritten = admin.queue.rewrite(id, now, |payload| {
+        let mut envelope = Envelope::decode(payload)?;
+        let replaced = target.apply(&mut envelope, now, |recipient| has_recipient(query, recipient));
+        if replaced.is_empty() {
+            return Err(Error::Invalid("no selected recipient waits".into()));
+        }
+        *redirected.lock() = replaced;
+        Ok(envelope.payload())
+    });
+    rewritten.await?;
+    for Redirected { from, to } in redirected.into_inner() {
+        let step = steps::step("redirected").with("recipient", from.to_string()).with("to", to.to_string());
+        let mut traced = step.with("reason", "administrator").of(id);
+        traced.terms.extend(steps::address_terms(&to, Term::Recipient));
+        admin.recorder.record(traced);
+    }
+    Ok(())
+}
+
+/// Returns whether the message was changed: it may have been delivered meanwhile, a held one cannot be retried, and an
+/// active one cannot be redirected.
+async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
+    let changed = match change {
+        Change::Action(action) => queue::carry_out(admin, *action, id).await,
+        Change::Redirect(target) => redirect_one(admin, query, target, id).await,
+    };
+    match changed {
         Ok(()) => Ok(true),
         Err(Error::NotFound(_) | Error::Invalid(_)) => Ok(false),
         Err(error) => Err(error),

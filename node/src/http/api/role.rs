@@ -7,7 +7,7 @@ use sterna_storage::types::{AccountId, Address};
 
 use super::account::load_or_404;
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::Context;
 use crate::http::types::{AdministratorView, Page, PageQuery, RoleView};
@@ -19,7 +19,7 @@ pub(in crate::http) async fn list(
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AdministratorView>>> {
     let after = query.0.after.as_deref().map(str::parse).transpose();
-    let after = after.map_err(|_| ApiError::invalid("after: not a number"))?.map(AccountId);
+    let after = after.map_err(|_| ApiError::invalid("after: not a number").in_field("after"))?.map(AccountId);
     let limit = query.0.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
     let roles = admin.directory.admin_roles(after, limit).await?;
     let next = roles.last().filter(|_| roles.len() == limit).map(|(account, _)| account.0.to_string());
@@ -47,16 +47,19 @@ pub(in crate::http) async fn update(
     given: ApiJson<RoleView>,
 ) -> ApiResult<Json<RoleView>> {
     let account = load_or_404(&admin, &address.0).await?;
-    let mut role = AdminRole { server: given.0.server, ..AdminRole::default() };
+    let before = admin.directory.admin_role(account.id).await?;
+    let usual = if before.is_any() { before.mail_access } else { caller.has_mail_access() };
+    let mail_access = given.0.mail_access.unwrap_or(usual);
+    let mut role = AdminRole { server: given.0.server, mail_access, ..AdminRole::default() };
     for name in &given.0.domains {
-        caller.check_domain(&admin, name).await?;
-        role.domains.insert(super::domain::load_or_404(&admin, name).await?.id);
+        caller.check_domain(&admin, name).await.in_field("domains")?;
+        role.domains.insert(super::domain::load_or_404(&admin, name).await.in_field("domains")?.id);
     }
     if !caller.covers(&role) {
         return Err(ApiError::forbidden("you cannot grant more rights than you have"));
     }
     admin.directory.set_admin_role(account.id, &role).await?;
     let view = RoleView::new(&admin.directory, &role).await?;
-    tracing::info!(account = %account.address, server = role.server, domains = ?view.domains, "role changed");
+    tracing::info!(account = %account.address, server = role.server, domains = ?view.domains, mail_access, "role changed");
     Ok(Json(view))
 }

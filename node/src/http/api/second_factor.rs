@@ -55,7 +55,7 @@ pub(in crate::http) async fn confirm(
     let factor = admin.directory.second_factor(account.id).await?.filter(|factor| !factor.is_confirmed);
     let factor = factor.ok_or_else(|| ApiError::not_found("a second factor to confirm"))?;
     let Some(CodeMatch::Step(step)) = totp::find(&factor, &given.0.code, Timestamp::now()) else {
-        return Err(ApiError::invalid("the code is wrong: is the time of the phone right?"));
+        return Err(ApiError::invalid("the code is wrong: is the time of the phone right?").in_field("code"));
     };
     let (recovery_codes, hashes) = totp::recovery_codes();
     admin.directory.confirm_second_factor(account.id, step, &hashes).await?;
@@ -76,7 +76,7 @@ pub(in crate::http) async fn remove(
     {
         let code = query.0.code.unwrap_or_default();
         if second_factor::check(&admin, &account, &code).await? != CodeResult::Accepted {
-            return Err(ApiError::forbidden("the code is wrong, or was used before"));
+            return Err(ApiError::forbidden("the code is wrong, or was used before").in_field("code"));
         }
     }
     admin.directory.remove_second_factor(account.id).await?;

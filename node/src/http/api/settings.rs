@@ -4,14 +4,15 @@ use axum::Json;
 use sterna_storage::directory::Settings;
 
 use super::domain::load_or_404;
-use crate::http::error::ApiResult;
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiResult, InField as _};
 use crate::http::extract::ApiJson;
 use crate::http::state::{ApiState, Context};
 use crate::http::types::{SettingsChange, SettingsView, TypedAddress, WithPropagation};
 
-pub(in crate::http) async fn show(admin: Context) -> ApiResult<Json<SettingsView>> {
+pub(in crate::http) async fn show(admin: Context) -> ApiResult<Tagged<Json<SettingsView>>> {
     let settings = admin.directory.settings().await?;
-    Ok(Json(view(&admin, &settings).await?))
+    Ok(Tagged::new(&*settings, Json(view(&admin, &settings).await?)))
 }
 
 async fn view(admin: &ApiState, settings: &Settings) -> ApiResult<SettingsView> {
@@ -24,10 +25,11 @@ async fn view(admin: &ApiState, settings: &Settings) -> ApiResult<SettingsView> 
 
 pub(in crate::http) async fn update(
     admin: Context,
+    if_match: IfMatch,
     change: ApiJson<SettingsChange>,
-) -> ApiResult<Json<WithPropagation<SettingsView>>> {
+) -> ApiResult<Tagged<Json<WithPropagation<SettingsView>>>> {
     let default_domain = match &change.0.default_domain {
-        Some(name) => Some(load_or_404(&admin, name).await?.id),
+        Some(name) => Some(load_or_404(&admin, name).await.in_field("default_domain")?.id),
         None => None,
     };
     let apply = |settings: &mut Settings| {
@@ -36,7 +38,7 @@ pub(in crate::http) async fn update(
             settings.postmaster = postmaster.clone().map(TypedAddress::into_inner);
         }
     };
-    let settings = admin.directory.update_settings(apply).await?;
+    let settings = admin.directory.only_if(if_match.0).update_settings(apply).await?;
     tracing::info!("global settings changed");
-    Ok(admin.changed(view(&admin, &settings).await?).await)
+    Ok(Tagged::new(&settings, admin.changed(view(&admin, &settings).await?).await))
 }

@@ -50,8 +50,9 @@ pub(in crate::http) async fn update(
     let grantee = match with.eq_ignore_ascii_case(ANYONE) {
         true => Grantee::Domain,
         false => {
-            let user =
-                with.parse::<Address>().map_err(|error| ApiError::invalid(format!("with: {error}")))?;
+            let user = with
+                .parse::<Address>()
+                .map_err(|error| ApiError::invalid(format!("with: {error}")).in_field("with"))?;
             Grantee::Account(load_or_404(&admin, &user).await?.id)
         }
     };

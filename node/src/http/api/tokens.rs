@@ -42,7 +42,9 @@ pub(in crate::http) async fn create(
     let NewApiTokenView { name, days, read_only: is_read_only, domains: names } = given.0;
     let days = days.unwrap_or(limits::API_TOKEN_DEFAULT_DAYS);
     if !(1..=limits::API_TOKEN_MAX_DAYS).contains(&days) {
-        return Err(ApiError::invalid(format!("days: from 1 to {}", limits::API_TOKEN_MAX_DAYS)));
+        return Err(
+            ApiError::invalid(format!("days: from 1 to {}", limits::API_TOKEN_MAX_DAYS)).in_field("days")
+        );
     }
     let mut domains = names.as_ref().map(|_| BTreeSet::new());
     for name in names.iter().flatten() {
@@ -81,9 +83,9 @@ async fn view(admin: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
     let id = shown_id::format(token.id);
     let ApiToken { name, created, expires, is_read_only: read_only, domains, .. } = token;
     let domains = match domains {
-        Some(domains) => {
-            Some(RoleView::new(&admin.directory, &AdminRole { server: false, domains }).await?.domains)
-        }
+        Some(domains) => Some(
+            RoleView::new(&admin.directory, &AdminRole { domains, ..AdminRole::default() }).await?.domains,
+        ),
         None => None,
     };
     Ok(ApiTokenView { id, name, created, expires, read_only, domains })

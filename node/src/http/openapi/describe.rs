@@ -10,8 +10,10 @@ use sterna_storage::types::{Address, DomainName};
 
 use crate::http::api::queue::Action;
 use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::mail_access::Marked;
 use crate::http::reply::{Created, Lines, Messages};
 use crate::http::types::ProgressLine;
 use crate::http::types::text_schemas::{AddressText, DomainText, QueueActionText};
@@ -21,12 +23,14 @@ use crate::http::types::text_schemas::{AddressText, DomainText, QueueActionText}
 pub(in crate::http) struct Operation {
     /// Schemas of the parameters in the path, in their order.
     pub(super) path: Vec<Schema>,
-    /// Parameters after the path.
-    pub(super) query: Vec<Value>,
+    /// Parameters in the query and in headers.
+    pub(super) parameters: Vec<Value>,
     /// Body of the request.
     pub(super) request: Option<Value>,
     /// Status of success, and its content by media type.
     pub(super) response: Option<(u16, Value)>,
+    /// Whether that response has an `ETag`.
+    pub(super) is_tagged: bool,
 }
 
 /// Describes a handler.
@@ -61,20 +65,30 @@ impl<T: JsonSchema> Argument for ApiQuery<T> {
         let schema = T::json_schema(generator).to_value();
         let properties = schema["properties"].as_object().cloned().unwrap_or_default();
         let required = schema["required"].as_array().cloned().unwrap_or_default();
-        operation.query = properties
-            .into_iter()
-            .map(|(name, mut schema)| {
-                let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
-                let is_required = required.iter().any(|one| one == name.as_str());
-                json!({
-                    "name": name,
-                    "in": "query",
-                    "description": description,
-                    "required": is_required,
-                    "schema": schema,
-                })
+        let parameters = properties.into_iter().map(|(name, mut schema)| {
+            let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
+            let is_required = required.iter().any(|one| one == name.as_str());
+            json!({
+                "name": name,
+                "in": "query",
+                "description": description,
+                "required": is_required,
+                "schema": schema,
             })
-            .collect();
+        });
+        operation.parameters.extend(parameters);
+    }
+}
+
+impl Argument for IfMatch {
+    fn describe(_: &mut SchemaGenerator, operation: &mut Operation) {
+        operation.parameters.push(json!({
+            "name": "If-Match",
+            "in": "header",
+            "description": "An `ETag` of the object. If that has changed since, the request fails with 412.",
+            "required": false,
+            "schema": { "type": "string" },
+        }));
     }
 }
 
@@ -116,6 +130,9 @@ impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {
 
 /// The result of a handler.
 pub(in crate::http) trait Answer {
+    /// Whether it has an `ETag`.
+    const IS_TAGGED: bool = false;
+
     /// Returns the status of success, and its content by media type.
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value);
 }
@@ -151,7 +168,25 @@ impl Answer for Messages {
     }
 }
 
+impl<T: Answer> Answer for Tagged<T> {
+    const IS_TAGGED: bool = true;
+
+    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
+        T::describe(generator)
+    }
+}
+
+impl<T: Answer> Answer for Marked<T> {
+    const IS_TAGGED: bool = T::IS_TAGGED;
+
+    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
+        T::describe(generator)
+    }
+}
+
 impl<T: Answer> Answer for ApiResult<T> {
+    const IS_TAGGED: bool = T::IS_TAGGED;
+
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
     }
@@ -179,6 +214,7 @@ macro_rules! described {
                 let mut operation = Operation::default();
                 $($argument::describe(generator, &mut operation);)*
                 operation.response = Some(<R::Output as Answer>::describe(generator));
+                operation.is_tagged = <R::Output as Answer>::IS_TAGGED;
                 operation
             }
         }

@@ -5,9 +5,10 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
 use crate::http::access::Access;
+use crate::http::problem;
 use crate::http::routes::{self, Route};
 use crate::http::state::Entrance;
-use crate::http::types::ErrorReply;
+use crate::http::types::{ErrorReply, ProblemView};
 
 /// Describes all routes.
 pub(in crate::http) fn document() -> Value {
@@ -15,6 +16,7 @@ pub(in crate::http) fn document() -> Value {
     settings.definitions_path = "/components/schemas".into();
     let mut generator = settings.into_generator();
     let error = generator.subschema_for::<ErrorReply>();
+    let details = generator.subschema_for::<ProblemView>();
     let mut paths = Map::new();
     for route in routes::open(Entrance::Private).into_iter().chain(routes::table()) {
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
@@ -39,7 +41,7 @@ pub(in crate::http) fn document() -> Value {
             "schemas": generator.take_definitions(true),
             "responses": { "error": {
                 "description": "The request has failed",
-                "content": { "application/json": { "schema": error } },
+                "content": { "application/json": { "schema": error }, problem::MEDIA_TYPE: { "schema": details } },
             } },
             "securitySchemes": {
                 "token": { "type": "http", "scheme": "bearer", "description": "The admin token" },
@@ -77,7 +79,7 @@ fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
         .zip(described.path)
         .map(|(name, schema)| json!({ "name": name, "in": "path", "required": true, "schema": schema }))
         .collect();
-    parameters.extend(described.query);
+    parameters.extend(described.parameters);
     let mut operation = json!({
         "operationId": id(route),
         "summary": route.summary,
@@ -93,6 +95,11 @@ fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
     }
     if let Some((status, content)) = described.response {
         operation["responses"][status.to_string()] = json!({ "description": "Success", "content": content });
+        if described.is_tagged {
+            let tag =
+                json!({ "description": "For If-Match", "required": true, "schema": { "type": "string" } });
+            operation["responses"][status.to_string()]["headers"] = json!({ "ETag": tag });
+        }
     }
     operation
 }

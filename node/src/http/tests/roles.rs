@@ -13,8 +13,8 @@ pub(super) const PASSWORD: &str = "correct horse battery";
 
 /// A login of an account.
 pub(super) struct Session {
-    cookie: String,
-    csrf: String,
+    pub(super) cookie: String,
+    pub(super) csrf: String,
 }
 
 impl Server {
@@ -74,6 +74,9 @@ const OWN: &[&str] = &[
     "DELETE /session",
     "GET /accounts/{address}",
     "GET /accounts/{address}/aliases",
+    "GET /accounts/{address}/personal-aliases",
+    "POST /accounts/{address}/personal-aliases",
+    "DELETE /accounts/{address}/personal-aliases/{alias}",
     "GET /accounts/{address}/groups",
     "GET /accounts/{address}/role",
     "GET /accounts/{address}/app-passwords",
@@ -182,6 +185,7 @@ const SERVER: &[&str] = &[
     "DELETE /accounts/{address}/hold",
     "GET /administrators",
     "GET /queue/counts",
+    "POST /queue/redirect/{to}",
     "GET /settings",
     "PATCH /settings",
     "GET /checks",
@@ -256,6 +260,8 @@ async fn each_route_requires_its_role() {
             let path = path.replace("{name}", if is_script { "none" } else { domain });
             let path = path
                 .replace("{script}", "none")
+                .replace("{to}", "none.example")
+                .replace("{alias}", "none@a.example")
                 .replace("{id}", "99")
                 .replace("{mailbox}", "99")
                 .replace("{action}", "none");

@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage::directory::Alias;
-use sterna_storage::types::Address;
+use sterna_storage::directory::{Alias, PersonalAlias};
+use sterna_storage::types::{Address, Timestamp};
 
 use super::text_schemas::AddressText;
 use super::typed_address::{TypedAddress, into_addresses};
@@ -30,6 +30,67 @@ impl From<AliasView> for Alias {
     fn from(view: AliasView) -> Self {
         Self { address: view.address.into_inner(), targets: into_addresses(view.targets) }
     }
+}
+
+/// An alias in the list of its domain.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AliasDetails {
+    /// The address.
+    #[schemars(with = "AddressText")]
+    pub address: TypedAddress,
+    /// Addresses that receive its mail.
+    #[schemars(with = "Vec<AddressText>")]
+    pub targets: Vec<TypedAddress>,
+    /// Whether it is a personal alias of the account to which it leads; absent if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub personal: bool,
+    /// When it is deleted, in milliseconds since 1970; absent if never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i64>")]
+    pub expires: Option<Timestamp>,
+}
+
+impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
+    fn from((alias, personal): (Alias, Option<PersonalAlias>)) -> Self {
+        let AliasView { address, targets } = alias.into();
+        Self { address, targets, personal: personal.is_some(), expires: personal.and_then(|own| own.expires) }
+    }
+}
+
+/// An alias that an account has created for itself.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct PersonalAliasView {
+    /// The address.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// When it is deleted, in milliseconds since 1970; `null`: never.
+    #[schemars(with = "Option<i64>")]
+    pub expires: Option<Timestamp>,
+}
+
+impl From<PersonalAlias> for PersonalAliasView {
+    fn from(alias: PersonalAlias) -> Self {
+        Self { address: alias.address, expires: alias.expires }
+    }
+}
+
+/// The personal aliases of an account.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct PersonalAliasesView {
+    /// All of them, by address.
+    pub items: Vec<PersonalAliasView>,
+    /// How many its domain allows.
+    pub allowed: u32,
+}
+
+/// A personal alias to create.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewPersonalAliasView {
+    /// Up to 32 ASCII letters and digits with which its address begins. A random part follows.
+    pub name: Option<String>,
+    /// Days after which it is deleted, from 1 to 3650; by default never.
+    pub days: Option<u32>,
 }
 
 /// Result of resolving an address.

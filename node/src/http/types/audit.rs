@@ -26,6 +26,9 @@ pub struct AuditView {
     pub objects: Vec<String>,
     /// What has changed.
     pub changes: Vec<AuditValueView>,
+    /// Whether the actor has read the mail of another account, or has made a change that lets it do so.
+    #[serde(default)]
+    pub mail_access: bool,
 }
 
 /// A changed field.

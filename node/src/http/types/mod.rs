@@ -39,7 +39,9 @@ mod typed_address;
 pub use account::{
     AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, NewAccountView, PasswordChange,
 };
-pub use alias::{AliasView, ResolutionView};
+pub use alias::{
+    AliasDetails, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView, ResolutionView,
+};
 pub use api_token::{ApiTokenView, NewApiTokenReply, NewApiTokenView};
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
 pub use audit::{AuditQuery, AuditValueView, AuditView};
@@ -67,7 +69,7 @@ pub use message::{
     ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
     ImportedMessageView, ImportedView, flag_names, parse_flags,
 };
-pub use page::{Page, PageQuery};
+pub use page::{Page, PageQuery, SearchQuery};
 pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
 pub use queue::{CountsView, FailureView, QueueActionResult, QueueQuery, QueueView, RecipientView};
 pub use region::{
@@ -75,7 +77,7 @@ pub use region::{
     RegionView,
 };
 pub use relay::{RecipientsChange, RecipientsChanged, RelayTarget};
-pub use reply::{Empty, ErrorReply, ErrorView, ProgressLine, ProofView};
+pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};
 pub use report::{DmarcSourceView, ReportQuery, TlsResultView};
 pub use scripts::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, ScriptView};
 pub use search::{IndexingView, MailboxIndexView};

@@ -23,3 +23,15 @@ pub struct PageQuery {
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,
 }
+
+/// Query of a list that can be searched. Pages of a search may be short or empty; the last one has no `next`.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SearchQuery {
+    /// Part of the name or address, or of a target of an alias, in any case.
+    pub search: Option<String>,
+    /// `next` of the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items, up to 1,000.
+    pub limit: Option<usize>,
+}

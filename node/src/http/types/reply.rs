@@ -7,13 +7,35 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorView {
     /// Kind of error, by what the caller can do: `not_found`, `exists`, `invalid`, `too_large`, `over_quota`,
-    /// `unauthorized`, `forbidden`, `locked`, `unavailable`, `internal`.
+    /// `unauthorized`, `forbidden`, `changed`, `locked`, `unavailable`, `internal`.
     pub kind: String,
     /// Human-readable text.
     pub message: String,
+    /// The field or parameter of the request that has caused it, such as `targets[1]`; absent if no single one has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
 }
 
-/// The body of every error response.
+/// The body of an error response for clients that accept `application/problem+json` (RFC 9457).
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct ProblemView {
+    /// Always `about:blank`: the status and `error.kind` say what went wrong.
+    #[serde(rename = "type")]
+    pub problem_type: String,
+    /// Name of the status.
+    pub title: String,
+    /// HTTP status.
+    pub status: u16,
+    /// As `error.message`.
+    pub detail: String,
+    /// As `error.field`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
+    /// The error, as other clients get it.
+    pub error: ErrorView,
+}
+
+/// The body of an error response.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorReply {
     /// The error.

@@ -49,6 +49,10 @@ pub struct RoleView {
     /// These domains, with their accounts and aliases.
     #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
+    /// Whether it may set passwords and forwardings of other accounts, and so read their mail. Absent in a request: as
+    /// before, and for a new role as the caller has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mail_access: Option<bool>,
 }
 
 impl RoleView {
@@ -59,7 +63,7 @@ impl RoleView {
             domains.extend(directory.domain_by_id(*id).await?.map(|domain| domain.name.clone()));
         }
         domains.sort();
-        Ok(Self { server: role.server, domains })
+        Ok(Self { server: role.server, domains, mail_access: Some(role.mail_access && role.is_any()) })
     }
 }
 

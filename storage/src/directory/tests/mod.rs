@@ -9,6 +9,8 @@ mod local_replica;
 mod manage;
 mod many;
 mod model;
+mod personal_aliases;
 mod rename;
 mod resolve;
+mod revisions;
 mod scripts;

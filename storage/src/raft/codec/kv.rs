@@ -125,8 +125,8 @@ impl Wire for Error {
         let (kind, text) = match self {
             Self::NotFound(text) => (0, text.as_ref()),
             Self::Exists(text) => (1, text.as_ref()),
-            // Engines never deny anything: rights are checked above them.
-            Self::Invalid(text) | Self::Denied(text) => (2, text.as_ref()),
+            // Engines never deny anything: rights and revisions are checked above them.
+            Self::Invalid(text) | Self::Denied(text) | Self::Changed(text) => (2, text.as_ref()),
             Self::Conflict => (3, ""),
             Self::TooOld => (4, ""),
             Self::CommitUnknown => (5, ""),

@@ -1,0 +1,48 @@
+//! The right of administrators to make changes that open the mail of other accounts to them, and the mark of its use for
+//! the audit log.
+
+use axum::Extension;
+use axum::response::{IntoResponse, Response};
+use sterna_storage::types::AccountId;
+
+use super::caller::Caller;
+use super::error::{ApiError, ApiResult};
+
+/// Whether a request has used the right.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct MailAccess {
+    pub(super) is_used: bool,
+}
+
+/// A response, and whether its request has used the right.
+pub(super) struct Marked<T>(pub(super) MailAccess, pub(super) T);
+
+impl<T: IntoResponse> IntoResponse for Marked<T> {
+    fn into_response(self) -> Response {
+        (Extension(self.0), self.1).into_response()
+    }
+}
+
+impl Caller {
+    /// Returns whether it has the right.
+    pub(super) fn has_mail_access(&self) -> bool {
+        self.signed_in().is_none_or(|signed_in| signed_in.role.mail_access)
+    }
+
+    /// Fails unless it has the right.
+    pub(super) fn require_mail_access(&self) -> ApiResult<()> {
+        match self.has_mail_access() {
+            true => Ok(()),
+            false => Err(ApiError::forbidden("this opens the mail of others: your role needs mail_access")),
+        }
+    }
+
+    /// Checks a change of an account. `opening` is the field of the request that would open its mail, if one does. The
+    /// account itself needs no right, but its tokens do.
+    pub(super) fn access_mail(&self, account: AccountId, opening: Option<&str>) -> ApiResult<MailAccess> {
+        let is_own = self.session().and(self.signed_in()).is_some_and(|own| own.account.id == account);
+        let Some(field) = opening.filter(|_| !is_own) else { return Ok(MailAccess { is_used: false }) };
+        self.require_mail_access().map_err(|refusal| refusal.in_field(field))?;
+        Ok(MailAccess { is_used: true })
+    }
+}

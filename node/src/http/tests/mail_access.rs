@@ -1,0 +1,78 @@
+//! The right to open the mail of others.
+
+use super::roles::PASSWORD;
+use super::*;
+
+const USER: &str = "/accounts/user@a.example";
+const SCRIPT: &str = "/accounts/user@a.example/scripts/main";
+const REDIRECT: &str = "redirect \"x@elsewhere.example\";";
+
+#[tokio::test]
+async fn administrator_without_right_opens_no_mail() {
+    let server = Server::with_roles().await;
+    let role = "/accounts/root@b.example/role";
+    server.ok(Method::PUT, role, json!({ "server": true, "mail_access": false })).await;
+    let kept = server.ok(Method::PUT, role, json!({ "server": true })).await;
+    assert_eq!(kept["mail_access"], false, "a client that does not know the field grants nothing");
+    server.ok(Method::PATCH, USER, json!({ "forward": ["known@elsewhere.example"] })).await;
+    let root = server.log_in("root@b.example").await;
+    let note = json!({ "text": "require \"vacation\"; vacation \"Away\";" });
+    for (method, path, body, expected) in [
+        (Method::PATCH, USER, json!({ "password": PASSWORD }), 403),
+        (Method::PATCH, USER, json!({ "temporary_password": PASSWORD }), 403),
+        (Method::PATCH, USER, json!({ "forward": ["x@elsewhere.example"] }), 403),
+        (Method::PUT, SCRIPT, json!({ "text": REDIRECT }), 403),
+        (Method::PUT, "/domains/a.example/scripts/main", json!({ "text": REDIRECT }), 403),
+        (Method::PATCH, "/domains/a.example", json!({ "journal": "x@elsewhere.example" }), 403),
+        (Method::POST, "/queue/redirect/x@elsewhere.example?all=true", Value::Null, 403),
+        (Method::POST, "/cluster/tokens", json!({ "uses": 1, "lifetime_seconds": 60 }), 403),
+        (Method::PUT, role, json!({ "server": true, "mail_access": true }), 403),
+        (Method::PATCH, "/accounts/admin@a.example", json!({ "name": "Has the right" }), 403),
+        (Method::PATCH, USER, json!({ "name": "Ann", "forward": ["known@elsewhere.example"] }), 200),
+        (Method::PATCH, USER, json!({ "temporary_password": null }), 200),
+        (Method::PUT, SCRIPT, note, 200),
+        (Method::POST, "/accounts", json!({ "address": "new@a.example", "password": PASSWORD }), 201),
+        (Method::PATCH, "/accounts/root@b.example", json!({ "forward": ["x@elsewhere.example"] }), 200),
+    ] {
+        let (status, answer) = server.call_as(&root, method, path, body.clone()).await;
+        assert_eq!(status, expected, "{path} {body}: {answer}");
+    }
+    let appointed = json!({ "domains": ["a.example"] });
+    let (_, appointed) = server.call_as(&root, Method::PUT, &format!("{USER}/role"), appointed).await;
+    assert_eq!(appointed["mail_access"], false);
+    let token = server.ok(Method::POST, "/accounts/root@b.example/tokens", json!({ "name": "one" })).await;
+    let change = json!({ "temporary_password": PASSWORD }).to_string();
+    let (status, _) =
+        server.raw(Method::PATCH, "/v1/accounts/root@b.example", token["token"].as_str(), change).await;
+    assert_eq!(status, 403, "a token is not the owner");
+}
+
+#[tokio::test]
+async fn owner_sees_each_use_of_right() {
+    let server = Server::with_roles().await;
+    server.ok(Method::POST, "/alias-domains", json!({ "name": "old.example", "target": "a.example" })).await;
+    let (admin, user) = (server.log_in("admin@a.example").await, server.log_in("user@a.example").await);
+    // Neither another name of the domain nor another media type hides it.
+    let headers =
+        [("Cookie", &*admin.cookie), ("X-CSRF-Token", &*admin.csrf), ("Content-Type", "application/x+json")];
+    let change = json!({ "temporary_password": PASSWORD }).to_string();
+    assert_eq!(server.send(Method::PATCH, "/v1/accounts/USER@old.example", &headers, change).await.0, 200);
+    for (session, method, path, body) in [
+        (&admin, Method::PUT, SCRIPT, json!({ "text": REDIRECT })),
+        (&admin, Method::PATCH, USER, json!({ "name": "Ann" })),
+        (&user, Method::PUT, SCRIPT, json!({ "text": REDIRECT })),
+    ] {
+        assert_eq!(server.call_as(session, method, path, body).await.0, 200);
+    }
+    server.ok(Method::POST, &format!("{USER}/app-passwords"), json!({ "name": "One" })).await;
+    let (_, found) = server.call_as(&user, Method::GET, "/audit", Value::Null).await;
+    let uses = found["items"].as_array().expect("a list").iter().filter(|entry| entry["mail_access"] == true);
+    let mut uses: Vec<&Value> = uses.collect();
+    uses.sort_by_key(|entry| entry["action"].as_str());
+    let actors: Vec<&Value> = uses.iter().map(|entry| &entry["actor"]).collect();
+    assert_eq!(actors, ["admin@a.example", "admin token", "admin@a.example"], "{found}");
+    assert_eq!(
+        uses[0]["changes"][0],
+        json!({ "field": "temporary_password", "old": null, "new": "(hidden)" })
+    );
+}

@@ -1,0 +1,77 @@
+//! Revisions of accounts, domains, aliases, groups and settings, for changes that must not overwrite those of others. A
+//! revision is a hash of the object, so all nodes compute the same one and nothing more is stored.
+
+use std::sync::Arc;
+
+use super::model::{Account, Alias, Domain, Settings, TemporaryPassword};
+use super::records::{AccountRecord, AddressRecord, DomainRecord, SettingsRecord};
+use crate::kv::record::Record;
+use crate::types::Secret;
+use crate::{Error, Result};
+
+/// An object of the directory that has a revision.
+pub trait Revised {
+    /// Returns 32 hexadecimal digits that change with the object.
+    fn revision(&self) -> String;
+}
+
+pub(super) fn of_record(record: &impl Record) -> String {
+    blake3::hash(&record.encode()).to_hex()[..32].to_owned()
+}
+
+impl Revised for Account {
+    /// Leaves out the hashes of passwords, which a login may replace, and the state of sessions.
+    fn revision(&self) -> String {
+        let hidden = || Secret::new(String::new());
+        let temporary = self.temporary_password.as_ref();
+        of_record(&AccountRecord::from(&Self {
+            password_hash: self.password_hash.as_ref().map(|_| hidden()),
+            temporary_password: temporary.map(|old| TemporaryPassword { hash: hidden(), ..old.clone() }),
+            scram: Vec::new(),
+            session_epoch: 0,
+            second_factor: false,
+            ..self.clone()
+        }))
+    }
+}
+
+impl Revised for Domain {
+    fn revision(&self) -> String {
+        of_record(&DomainRecord::from(self))
+    }
+}
+
+impl Revised for Alias {
+    fn revision(&self) -> String {
+        of_record(&AddressRecord::from(self))
+    }
+}
+
+impl Revised for Settings {
+    fn revision(&self) -> String {
+        of_record(&SettingsRecord::from(self))
+    }
+}
+
+/// The revisions of which an object must have one before it is changed; by default any.
+#[derive(Debug, Clone, Default)]
+pub struct Precondition(Option<Arc<[String]>>);
+
+impl Precondition {
+    /// Accepts only these revisions.
+    pub fn one_of(revisions: impl IntoIterator<Item = String>) -> Self {
+        Self(Some(revisions.into_iter().collect()))
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// `Changed` if the object has another revision. `what` names it.
+    pub(super) fn check(&self, what: &'static str, object: &impl Revised) -> Result<()> {
+        match &self.0 {
+            Some(accepted) if !accepted.contains(&object.revision()) => Err(Error::Changed(what.into())),
+            _ => Ok(()),
+        }
+    }
+}
