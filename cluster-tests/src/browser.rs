@@ -55,6 +55,7 @@ impl Browser {
             "--no-sandbox",
             "--disable-dev-shm-usage",
             "--disable-gpu",
+            "--hide-scrollbars",
             "--disable-background-networking",
             "--disable-component-update",
             "--disable-sync",
@@ -112,6 +113,51 @@ impl Browser {
         let label = json!(label);
         let xpath = format!("//*[@id = //label[normalize-space(.) = {label}]/@for]");
         self.on_element(&xpath, "value", &json!({ "text": text }));
+    }
+
+    /// Selects the option with this text.
+    pub fn choose(&self, text: &str) {
+        self.on_element(&format!("//option[normalize-space(.) = {}]", json!(text)), "click", &json!({}));
+    }
+
+    /// Logs in to the console.
+    pub fn log_in(&self, address: &str, password: &str) {
+        self.type_into("Address", address);
+        self.type_into("Password", password);
+        self.click("Log in");
+        wait_for("the console", || {
+            (self.run("return !!document.querySelector('nav')") == true).then_some(())
+        });
+    }
+
+    /// Returns the roles of the controls, images, tables and dialogs for which screen readers get no name.
+    pub fn unnamed_elements(&self) -> Vec<String> {
+        const NEED_NAMES: &str =
+            "button link textbox searchbox spinbutton checkbox combobox Date image table dialog heading";
+        let tree = self.devtools("Accessibility.getFullAXTree", &json!({}));
+        let nodes = tree["nodes"].as_array().expect("a tree").iter().filter(|node| node["ignored"] == false);
+        let unnamed =
+            nodes.filter(|node| node["name"]["value"].as_str().is_none_or(|name| name.trim().is_empty()));
+        let roles = unnamed.filter_map(|node| node["role"]["value"].as_str());
+        roles.filter(|role| NEED_NAMES.split(' ').any(|one| one == *role)).map(str::to_owned).collect()
+    }
+
+    /// Returns the milliseconds from the request for the page until its first text or image was painted.
+    pub fn first_paint_ms(&self) -> f64 {
+        let script = "return performance.getEntriesByName('first-contentful-paint')[0]?.startTime";
+        wait_for("the first paint", || self.run(script).as_f64())
+    }
+
+    /// Goes to another fragment of the page, and returns the milliseconds until an element of `selector` is painted.
+    pub fn navigation_ms(&self, fragment: &str, selector: &str) -> f64 {
+        let script = "const [fragment, selector, done] = arguments, began = performance.now();
+            location.hash = fragment;
+            const look = () => document.querySelector(selector)
+                ? setTimeout(() => done(performance.now() - began)) : requestAnimationFrame(look);
+            requestAnimationFrame(look);";
+        let took =
+            self.call("POST", "/execute/async", &json!({ "script": script, "args": [fragment, selector] }));
+        took.as_f64().expect("a number")
     }
 
     /// Stores what the window shows as a PNG file; with `is_whole` the whole page.

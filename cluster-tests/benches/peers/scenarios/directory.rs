@@ -1,5 +1,5 @@
-//! A directory with a million accounts: speed of the import, disk space, memory, time of a start, and latency
-//! of RCPT for existing and unknown addresses.
+//! A directory with a million accounts: speed of the import, disk space, memory, time of a start, latency
+//! of RCPT for existing and unknown addresses, and how long the console takes in Chromium.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -7,8 +7,9 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, bail};
 use rand::Rng as _;
 use serde_json::Value;
+use sterna_cluster_tests::browser::Browser;
 use sterna_cluster_tests::programs::run_with;
-use sterna_cluster_tests::server::address;
+use sterna_cluster_tests::server::{Service, address};
 
 use super::BenchContext;
 use super::memory::record_resident;
@@ -16,7 +17,7 @@ use crate::client::smtp::Smtp;
 use crate::client::text::random;
 use crate::host::disk::taken_octets;
 use crate::results::percentile;
-use crate::server::PASSWORD_HASH;
+use crate::server::{PASSWORD, PASSWORD_HASH};
 
 /// Accounts in one call of `sterna account import`.
 const IMPORTED_TOGETHER: usize = 50_000;
@@ -58,6 +59,23 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         record(stage, ["directory-unknown-p50", "directory-unknown-p99"], &mut waits, &meter)
     })?;
     record_resident(stage, "directory-rss-asked");
+    stage.runs(console)
+}
+
+/// Opens the console in a new browser, and then its list of accounts.
+fn console(stage: &mut BenchContext<'_>) -> Result<()> {
+    let server = stage.server.nodes().into_iter().next().context("only Sterna has a console")?;
+    server.cli(&["account", "role", &name(0), "--whole-server"]);
+    // The login leads to the queue, which reads no accounts.
+    let url = format!("http://127.0.0.1:{}/#/queue", server.port(Service::Http));
+    let browser = Browser::start();
+    let meter = stage.meter();
+    browser.open(&url);
+    stage.record("directory-paint", browser.first_paint_ms(), meter.read());
+    browser.log_in(&name(0), PASSWORD);
+    let meter = stage.meter();
+    let took = browser.navigation_ms("#/accounts", "main tbody a[href^='#/accounts/']");
+    stage.record("directory-page", took, meter.read());
     Ok(())
 }
 

@@ -95,6 +95,8 @@ function frame(current) {
         h('div', { class: 'who' }, h('a', { href: '#/mine', title: session.address }, session.address),
           h('div', { class: 'row' }, languages(), button(t('Log out'), logOut, 'plain')))),
       content));
+  // On a phone the navigation is wider than the screen.
+  app.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
   return content;
 }
 

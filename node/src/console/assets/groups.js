@@ -4,7 +4,7 @@ import { get, path, post } from './api.js';
 import { fill, h } from './dom.js';
 import { number } from './format.js';
 import { t } from './i18n.js';
-import { button, card, cardTitle, changed, checkbox, dialog, field, pages, table } from './ui.js';
+import { button, card, changed, checkbox, dialog, field, pages, searchTitle, table } from './ui.js';
 
 const link = (group) => h('a', { href: `#/${path(['groups', group.address])}` }, group.address);
 const columns = () => [
@@ -15,10 +15,11 @@ const columns = () => [
 
 /** A card with the groups of a domain. */
 export function groupsOfDomain(domain, session) {
+  let search = '';
   const list = () => pages({
-    load: (after) => get(path(['domains', domain, 'groups'], { after })),
+    load: (after) => get(path(['domains', domain, 'groups'], { search, after })),
     show: (items) => table(columns(), items, t('Groups')),
-    empty: t('No groups yet. A group is an address with members, who can be anywhere.'),
+    empty: search ? t('Nothing matches.') : t('No groups yet. A group is an address with members, who can be anywhere.'),
   });
   const content = h('div', {}, list());
   const create = () => dialog({
@@ -35,7 +36,11 @@ export function groupsOfDomain(domain, session) {
     },
     label: t('Create'),
   });
-  return card(cardTitle(t('Groups'), button(t('Create'), create, 'plain')), content);
+  const find = (text) => {
+    search = text;
+    fill(content, list());
+  };
+  return card(searchTitle(t('Groups'), find, button(t('Create'), create, 'plain')), content);
 }
 
 /** A card with the groups that an account owns. */

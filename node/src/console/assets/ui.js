@@ -17,6 +17,29 @@ export function checkbox(label, name, checked) {
   return h('label', { class: 'check' }, h('input', { type: 'checkbox', name, checked }), label);
 }
 
+/** Pause in typing before a search begins, in milliseconds. */
+const SEARCH_PAUSE = 250;
+
+/** A field that calls `search` with its text after a pause in typing, unless another page is opened meanwhile. */
+export function searchInput(search, attributes) {
+  const input = h('input', { type: 'search', autocomplete: 'off', ...attributes });
+  // The address changes a moment before the page does.
+  const page = () => location.hash.split('?')[0];
+  let pause;
+  input.addEventListener('input', () => {
+    const typedOn = page();
+    clearTimeout(pause);
+    pause = setTimeout(() => input.isConnected && page() === typedOn && search(input.value.trim()), SEARCH_PAUSE);
+  });
+  return input;
+}
+
+/** The title of a card with a search in its list, and a button. */
+export function searchTitle(text, search, action) {
+  const label = t('Search in: {list}', { list: text });
+  return cardTitle(text, [searchInput(search, { placeholder: t('Search'), 'aria-label': label }), action]);
+}
+
 /** A choice. `options` are pairs of value and text. */
 export function choice(name, options, value) {
   const select = h('select', { name }, options.map(([key, text]) => h('option', { value: key }, text)));

@@ -24,7 +24,7 @@ export async function showAccount(address, session) {
   });
   const actions = [
     h('a', { class: 'button', href: `#/${path(['trace'], { recipient: address })}` }, t('Trace')),
-    button(t('Set a password'), () => setPassword(address)),
+    (session.role.mail_access || address === session.address) && button(t('Set a password'), () => setPassword(address)),
     button(account.enabled ? t('Suspend') : t('Enable'), suspend),
     button(t('Delete'), () => deleteAccount(account), 'danger'),
   ];
@@ -68,10 +68,11 @@ function roleCard(address, role, session) {
   const content = [
     session.role.server && checkbox(t('Administers the whole server'), 'server', role.server),
     field(t('Administers these domains'), h('input', { name: 'domains', value: role.domains.join(' '), placeholder: t('none') }), t('Names with spaces between them')),
+    session.role.mail_access && checkbox(t('May set passwords and forwarding of others, and so read their mail'), 'mail_access', role.mail_access),
   ];
   const submit = async (given) => {
     const domains = given.domains.split(/[\s,]+/).filter(Boolean);
-    await put(path(['accounts', address, 'role']), { server: given.server ?? role.server, domains });
+    await put(path(['accounts', address, 'role']), { server: given.server ?? role.server, domains, mail_access: given.mail_access });
     changed(t('Saved.'));
   };
   return card(t('Role'), form({ content, submit, label: t('Save'), class: 'body' }));

@@ -5,12 +5,9 @@ import { fill, h } from '../dom.js';
 import { number, readQuota } from '../format.js';
 import { t } from '../i18n.js';
 import { generatePassword } from '../password.js';
-import { button, card, changed, choice, dialog, field, head, pages, showSecret, table } from '../ui.js';
+import { button, card, changed, choice, dialog, field, head, pages, searchInput, showSecret, table } from '../ui.js';
 import { state, usage } from '../usage.js';
 import { showAccount } from './account.js';
-
-/** Pause in typing before a search begins, in milliseconds. */
-const PAUSE = 250;
 
 export async function show({ session, parts, query }) {
   if (parts[0]) return showAccount(parts[0], session);
@@ -26,15 +23,10 @@ export async function show({ session, parts, query }) {
     history.replaceState(null, '', `#/${path(['accounts'], chosen)}`);
     list();
   };
-  const search = h('input', { type: 'search', value: chosen.search, placeholder: t('Part of the address or name'), autocomplete: 'off' });
-  let pause;
-  search.addEventListener('input', () => {
-    clearTimeout(pause);
-    pause = setTimeout(() => {
-      chosen.search = search.value.trim();
-      remember();
-    }, PAUSE);
-  });
+  const search = searchInput((text) => {
+    chosen.search = text;
+    remember();
+  }, { value: chosen.search, placeholder: t('Part of the address or name') });
   const domain = choice('domain', [['', t('All domains')], ...domains.map((name) => [name, name])], chosen.domain);
   domain.addEventListener('change', () => {
     chosen.domain = domain.value;

@@ -1,10 +1,11 @@
-// Nodes and Raft groups.
+// Nodes, regions and Raft groups.
 
 import { get, post } from '../api.js';
 import { h } from '../dom.js';
 import { date, number } from '../format.js';
 import { t } from '../i18n.js';
 import { badge, button, card, dialog, field, head, showSecret, table } from '../ui.js';
+import { regions } from './regions.js';
 
 export async function show() {
   let cluster;
@@ -23,7 +24,7 @@ export async function show() {
   ];
   const groups = [
     [t('Group'), (group) => group.name],
-    [t('Leader'), (group) => (group.leader === null ? badge(t('none'), 'bad') : t('Node {id}', { id: group.leader }))],
+    [t('Leader'), leader],
     [t('Voters'), (group) => group.voters.join(', ')],
     [t('Learners'), (group) => group.learners.join(', ')],
     [t('Applied entries'), (group) => number(group.applied_entries), 'number right'],
@@ -33,8 +34,15 @@ export async function show() {
     head(t('Cluster'), { below: h('p', { class: 'small muted code break' }, cluster.id), actions: [button(t('Invite nodes'), invite, 'primary')] }),
     cluster.warning && h('p', { class: 'message warn', role: 'alert' }, cluster.warning),
     card(t('Nodes'), table(nodes, cluster.nodes, t('Nodes'))),
+    regions(cluster, await get('region')),
     card(t('Metadata'), table(groups, cluster.groups, t('Metadata'))),
   ].filter(Boolean);
+}
+
+function leader(group) {
+  if (group.leader !== null) return t('Node {id}', { id: group.leader });
+  // A node that is no member of the group does not know its leader.
+  return group.role === 'new' ? h('span', { class: 'muted' }, t('Unknown')) : badge(t('none'), 'bad');
 }
 
 function state(node) {

@@ -1,11 +1,12 @@
 // One domain: its DNS records and their state, aliases, keys and settings.
 
+import { aliasCell } from '../aliases.js';
 import { get, patch, path, post, put, remove, work } from '../api.js';
 import { fill, h } from '../dom.js';
 import { date, readQuota, size } from '../format.js';
 import { groupsOfDomain } from '../groups.js';
 import { t } from '../i18n.js';
-import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, copy, dialog, field, findings, form, head, pages, table } from '../ui.js';
+import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, copy, dialog, field, findings, form, head, pages, searchTitle, table } from '../ui.js';
 
 export async function showDomain(name, session) {
   const [domain, records] = await Promise.all([
@@ -76,6 +77,7 @@ function settings(domain, session) {
       field(t('Mail to unknown addresses goes to'), input('catch_all', domain.catch_all, { placeholder: t('none: it is refused') })),
       field(t('Mail to postmaster goes to'), input('contact', domain.contact)),
       session.role.server && field(t('Quota'), input('quota', domain.quota_octets && size(domain.quota_octets), { placeholder: t('none') }), t('For all accounts together')),
+      field(t('Aliases that each user may create'), input('personal_aliases', domain.personal_aliases, { type: 'number', min: 0, max: 200, required: true })),
       field(t('Spam score for Junk'), input('junk_score', domain.junk_score, { inputmode: 'decimal', placeholder: t('As the server') })),
       field(t('Mail that fails DMARC'), choice('dmarc_fail', fate, domain.dmarc_fail ?? '')),
       field(t('Forged mail of this domain'), choice('own_domain_unauthenticated', fate, domain.own_domain_unauthenticated ?? '')),
@@ -88,6 +90,7 @@ function settings(domain, session) {
       if ((given[name] || null) !== domain[name]) change[name] = given[name] || null;
     }
     if (given.needs_second_factor !== domain.needs_second_factor) change.needs_second_factor = given.needs_second_factor;
+    if (Number(given.personal_aliases) !== domain.personal_aliases) change.personal_aliases = Number(given.personal_aliases);
     const score = given.junk_score ? Number(given.junk_score.replace(',', '.')) : null;
     if (score !== domain.junk_score) change.junk_score = score;
     if (session.role.server) {
@@ -162,14 +165,15 @@ function names(domain, session) {
 }
 
 function aliases(domain) {
+  let search = '';
   const list = () => pages({
-    load: (after) => get(path(['domains', domain, 'aliases'], { after, limit: 100 })),
+    load: (after) => get(path(['domains', domain, 'aliases'], { search, after, limit: 100 })),
     show: (items) => table([
-      [t('Address'), (alias) => alias.address],
+      [t('Address'), aliasCell],
       [t('Mail goes to'), (alias) => h('span', { class: 'break' }, alias.targets.join(', '))],
       ['', (alias) => [button(t('Change'), () => edit(alias), 'plain'), button(t('Delete'), () => drop(alias.address), 'plain danger')], 'actions'],
     ], items, t('Aliases')),
-    empty: t('No aliases yet. An alias is a further address for one or more people.'),
+    empty: search ? t('Nothing matches.') : t('No aliases yet. An alias is a further address for one or more people.'),
   });
   const content = h('div', {}, list());
   const drop = (address) => confirm({
@@ -195,7 +199,11 @@ function aliases(domain) {
     },
     label: t('Save'),
   });
-  return card(cardTitle(t('Aliases'), button(t('Create'), () => edit(), 'plain')), content);
+  const find = (text) => {
+    search = text;
+    fill(content, list());
+  };
+  return card(searchTitle(t('Aliases'), find, button(t('Create'), () => edit(), 'plain')), content);
 }
 
 function deleteDomain(name) {

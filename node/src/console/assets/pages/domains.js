@@ -1,22 +1,24 @@
 // Domains: the list, and one domain with its DNS records, aliases and settings.
 
 import { get, path, post } from '../api.js';
-import { h } from '../dom.js';
+import { fill, h } from '../dom.js';
 import { readQuota, size } from '../format.js';
 import { t } from '../i18n.js';
-import { badge, button, card, changed, dialog, field, head, pages, table } from '../ui.js';
+import { badge, button, card, changed, dialog, field, head, pages, searchInput, table } from '../ui.js';
 import { showDomain } from './domain.js';
 
 export async function show({ session, parts, query }) {
   if (parts[0]) return showDomain(parts[0], session);
   const actions = session.role.server ? [button(t('Create a domain'), create, 'primary')] : [];
   if (query.new && session.role.server) queueMicrotask(create);
-  const list = pages({
-    load: (after) => get(path(['domains'], { after, limit: 100 })),
+  const results = h('div');
+  const list = (search) => fill(results, pages({
+    load: (after) => get(path(['domains'], { search, after, limit: 100 })),
     show: (items) => table(COLUMNS(), items, t('Domains')),
-    empty: t('There is no domain yet.'),
-  });
-  return [head(t('Domains'), { actions }), card(undefined, list)];
+    empty: search ? t('Nothing matches.') : t('There is no domain yet.'),
+  }));
+  const filters = h('div', { class: 'filters', role: 'search' }, field(t('Search'), searchInput(list)));
+  return [head(t('Domains'), { actions }), filters, card(undefined, list())];
 }
 
 const COLUMNS = () => [

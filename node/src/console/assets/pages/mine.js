@@ -4,6 +4,7 @@ import { get, path, put } from '../api.js';
 import { absence } from '../absence.js';
 import { aliasesOf } from '../aliases.js';
 import { appPasswords } from '../app_passwords.js';
+import { changesByOthers } from '../changes.js';
 import { clientSetup } from '../client_setup.js';
 import { deletedMail } from '../deleted.js';
 import { devices } from '../devices.js';
@@ -25,6 +26,7 @@ export async function show({ session }) {
       h('div', { class: 'stack' }, absence(address), clientSetup(address)),
       h('div', { class: 'stack' }, password(address), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
     devices(address),
+    changesByOthers(address),
     deletedMail(address),
     mail(address),
   ];

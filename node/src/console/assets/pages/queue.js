@@ -58,7 +58,7 @@ function message(item, done) {
   const states = { waiting: [t('Waiting'), ''], active: [t('Being delivered'), 'good'], held: [t('On hold'), 'warn'] };
   const act = (label, change) => button(label, () => attempt(async () => {
     await change();
-    notice(label);
+    notice(t('Saved.'));
     done();
   }), 'plain');
   const drop = button(t('Delete'), () => confirm({
@@ -73,7 +73,7 @@ function message(item, done) {
   return h('details', { class: 'message-row' },
     h('summary', {},
       h('span', { class: 'muted', title: time(item.created) }, ago(item.created)),
-      h('span', { class: 'break' }, `${item.sender ?? t('Report')} → ${waiting.map((one) => one.address).join(', ')}`, failure && h('span', { class: 'small muted' }, ` ${failure.status} ${failure.text}`)),
+      h('span', { class: 'break' }, `${item.sender ?? t('Report')} → ${waiting.map((one) => one.address).join(', ')}`, failure && h('span', { class: 'sub' }, `${failure.status} ${failure.text}`)),
       badge(...states[item.state])),
     h('div', { class: 'body stack' },
       h('dl', { class: 'facts' },
@@ -87,6 +87,6 @@ function message(item, done) {
 }
 
 function recipient({ address, state, attempts, last_failure: failure }) {
-  const details = failure && h('span', { class: 'small muted' }, ` ${time(failure.at)}: ${failure.status} ${failure.text}${failure.host ? ` (${failure.host})` : ''}`);
-  return [h('dt', {}, t('Recipient')), h('dd', {}, address, h('span', { class: 'muted' }, ` ${state}, ${t('{count} attempts', { count: attempts })}`), details)];
+  const details = failure && h('span', { class: 'sub' }, `${time(failure.at)}: ${failure.status} ${failure.text}${failure.host ? ` (${failure.host})` : ''}`);
+  return [h('dt', {}, t('Recipient')), h('dd', {}, address, h('span', { class: 'muted' }, ` ${state}, ${t('attempts: {count}', { count: attempts })}`), details)];
 }
