@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::os::unix::fs::{chown, symlink};
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
@@ -161,6 +162,56 @@ fn killed_import_continues_without_duplicates() {
     let rest = mail.messages() + 1 - half;
     assert_counts(&import_by_imap(&server, &dovecot, "ann", dovecot.port), rest, half);
     Tree::of_dovecot(&dovecot).assert_moved_to(&server, "ann");
+}
+
+#[test]
+fn killed_maildir_import_continues_without_duplicates() {
+    let Some(dovecot) = start_dovecot() else { return };
+    let server = TestServer::start(&["ann"]);
+    let mail = Tree::of_dovecot(&dovecot);
+    // The import opens each folder twice: to count, then to copy. At this pipe it stalls the second time.
+    let keywords = dovecot.maildir("old").join("dovecot-keywords");
+    let text = std::fs::read(&keywords).expect("INBOX has keywords");
+    std::fs::remove_file(&keywords).expect("our own file");
+    run(Command::new("mkfifo").arg(&keywords)).succeeded();
+    let mut import = server.command(&["import", "maildir", &address("ann")]);
+    import.arg(dovecot.maildir("old")).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut import = import.spawn().expect("the binary runs");
+    run_with(Command::new("tee").arg(&keywords), &text).succeeded();
+    wait_for("the first messages", || server.log().contains("messages imported").then_some(()));
+    import.kill().expect("a child");
+    import.wait().expect("a child");
+
+    std::fs::remove_file(&keywords).expect("the pipe");
+    std::fs::write(&keywords, text).expect("written");
+    let rest = import_maildir(&server, &dovecot, "ann").stdout;
+    let rest: serde_json::Value = serde_json::from_str(&rest).expect("JSON");
+    let [copied, existed] = ["copied", "existed"].map(|name| rest[name].as_u64().unwrap_or(0) as usize);
+    assert!(copied > 0 && existed > 0 && copied + existed == mail.messages(), "{rest}");
+    mail.assert_moved_to(&server, "ann");
+}
+
+#[test]
+fn links_in_maildir_copy_no_foreign_file() {
+    let (server, folder) = (TestServer::start(&["ann"]), tempfile::tempdir().expect("a temporary folder"));
+    let (maildir, private) = (folder.path().join("Maildir"), folder.path().join("private"));
+    for (path, name) in [(maildir.join("cur"), "1.own"), (private.clone(), "secret")] {
+        std::fs::create_dir_all(&path).expect("a writable folder");
+        std::fs::write(path.join(name), format!("Subject: {name}\n\n")).expect("written");
+    }
+    // Only root can give the Maildir another owner than the private file.
+    if chown(&maildir, Some(5000), None).is_err() {
+        return;
+    }
+    for (target, link) in
+        [("1.own", "cur/2.inside"), ("../../private/secret", "cur/3.outside"), ("../private", "new")]
+    {
+        symlink(target, maildir.join(link)).expect("linked");
+    }
+    let import =
+        run(server.command(&["import", "maildir", &address("ann"), "--json"]).arg(&maildir)).failed();
+    assert_eq!(import.stderr.matches("outside the Maildir").count(), 2, "{}", import.all());
+    assert_eq!(Tree::of_sterna(&server, "ann").messages(), 2);
 }
 
 #[test]

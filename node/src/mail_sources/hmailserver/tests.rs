@@ -3,7 +3,8 @@
 use sterna_gateway::sieve::{Answers, Facts, Script, ScriptResult, run, summary};
 use sterna_storage::types::Timestamp;
 
-use super::{Folders, Translation, public_rights, read, translate};
+use super::{DataFolder, Folders, Translation, public_rights, read, translate};
+use crate::mail_sources::source::MailSource as _;
 
 const DELETE: &str = r#"<Action Type="1"/>"#;
 const STOP: &str = r#"<Action Type="6"/>"#;
@@ -162,4 +163,28 @@ fn most_specific_permission_of_public_folder_counts() {
     );
     assert!(warnings.len() == 1 && warnings[0].contains("gone@a.example"), "{warnings:?}");
     assert!(backup.public_folders[1].permissions.is_empty());
+}
+
+#[tokio::test]
+async fn names_in_backup_do_not_leave_data_folder() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (data, outside) = (folder.path().join("data"), folder.path().join("outside.eml"));
+    std::fs::create_dir_all(data.join("a.example/ann")).expect("made");
+    std::fs::write(&outside, "Subject: private\r\n\r\n").expect("written");
+    let names = ["../../../outside.eml", "..\\..\\..\\outside.eml", "..", outside.to_str().expect("UTF-8")];
+    let messages = names.map(|name| format!(r#"<Message Filename="{name}"/>"#)).concat();
+    let file = format!(
+        r#"<Backup><Domain Name="a.example"><Account Name="ann@a.example"><Folder Name="Work">{messages}</Folder></Account></Domain></Backup>"#
+    );
+    let backup = read(file.as_bytes()).expect("valid");
+    let mut data = DataFolder::open(&data).expect("opens");
+    for address in ["ann@a.example", "../..@a.example", ".@.."] {
+        let mut account = data.account(address, &backup.domains[0].accounts[0].folders).expect("opens");
+        let listed = account.open(0).await.expect("listed");
+        let found = account.read(&listed).await.expect("read");
+        assert!(
+            found.len() == names.len() && found.iter().all(|one| matches!(one, Some(Err(_)))),
+            "{address}"
+        );
+    }
 }

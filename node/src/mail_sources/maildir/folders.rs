@@ -127,6 +127,15 @@ mod tests {
     }
 
     #[test]
+    fn dots_in_folder_names_stay_in_export() {
+        for levels in [&["."][..], &[".."], &["..", "..", "etc"]] {
+            let name = maildir_name(levels.iter().copied()).expect("not INBOX");
+            let parts: Vec<_> = Path::new(&name).components().collect();
+            assert!(matches!(parts[..], [std::path::Component::Normal(_)]), "{name}");
+        }
+    }
+
+    #[test]
     fn folder_names_round_trip() {
         for levels in [vec!["a", "b"], vec!["v1.0", "\u{fc}\\2e&"]] {
             let name = maildir_name(levels.iter().copied()).expect("not INBOX");

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
@@ -34,6 +35,8 @@ const ENCODED: [(&[u8], &str); 6] = [
 /// A Maildir.
 pub(crate) struct Maildir {
     root: PathBuf,
+    /// The same without symbolic links.
+    real_root: PathBuf,
     folders: Vec<MaildirFolder>,
     files: Vec<MessageFile>,
     keywords: BTreeMap<u8, String>,
@@ -59,7 +62,8 @@ impl Maildir {
         let below = root.join("Maildir");
         let root = if !root.join("cur").is_dir() && below.join("cur").is_dir() { below } else { root.into() };
         let folders = folders::find(&root)?;
-        Ok(Self { root, folders, files: Vec::new(), keywords: BTreeMap::new() })
+        let real_root = root.canonicalize().with_context(|| format!("reading {}", root.display()))?;
+        Ok(Self { root, real_root, folders, files: Vec::new(), keywords: BTreeMap::new() })
     }
 
     fn list(&self, folder: &MaildirFolder) -> anyhow::Result<Vec<MessageFile>> {
@@ -83,10 +87,23 @@ impl Maildir {
         Ok(files)
     }
 
+    /// Follows symbolic links. One that leaves the Maildir must lead to a file of the Maildir's owner: the import runs as
+    /// root, and a user could make it copy any file into the own mailbox.
+    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+        let target = path.canonicalize()?;
+        if !target.starts_with(&self.real_root) {
+            let owner = fs::metadata(&target)?.uid();
+            if owner == 0 || owner != fs::metadata(&self.real_root)?.uid() {
+                return Err(io::Error::other("a link to a file of another user, outside the Maildir"));
+            }
+        }
+        Ok(target)
+    }
+
     fn read_file(&self, file: &MessageFile) -> io::Result<SourceMessage> {
         // A changed flag, or the first look at a new message, renames the file.
         let path = if file.path.exists() { file.path.clone() } else { renamed(&file.path)? };
-        let octets = fs::read(&path)?;
+        let octets = fs::read(self.resolve(&path)?)?;
         if let Some((_, how)) = ENCODED.iter().find(|(start, _)| octets.starts_with(start)) {
             return Err(io::Error::other(format!("{how} by Dovecot: use `sterna import imap`")));
         }
