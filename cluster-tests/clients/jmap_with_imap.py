@@ -155,6 +155,16 @@ assert call("VacationResponse/set", update={"singleton": note})["updated"] == {"
 (stored,) = call("VacationResponse/get", ids=None)["list"]
 assert {name: stored[name] for name in note} == note, stored
 
+# The quota, and how a list of quotas changes.
+quotas = call("Quota/query")
+assert quotas["ids"] == ["Q0"] and quotas["canCalculateChanges"], quotas
+same = call("Quota/queryChanges", sinceQueryState=quotas["queryState"], calculateTotal=True)
+assert (same["added"], same["removed"], same["total"]) == ([], [], 1), same
+none = call("Quota/query", filter={"type": "Calendar"})["queryState"]
+assert call("Quota/queryChanges", sinceQueryState=none)["added"] == [{"id": "Q0", "index": 0}]
+for arguments, kind in [({"sinceQueryState": "x"}, "cannotCalculateChanges"), ({"sinceQueryState": none, "maxChanges": 0}, "tooManyChanges")]:
+    assert calls(("Quota/queryChanges", arguments))[0][1]["type"] == kind
+
 # An event follows a change by IMAP.
 url = session["eventSourceUrl"].replace("{types}", "Email").replace("{closeafter}", "state").replace("{ping}", "30")
 request = urllib.request.Request(url, headers={"Authorization": authorization})

@@ -66,6 +66,7 @@ fn jmap_client_ts_reads_searches_moves_and_sends() {
 #[test]
 fn jmap_and_imap_see_same_account() {
     let (server, https) = start();
+    server.cli(&["account", "set", &address("ann"), "--quota", "1GB"]);
     let mut script = python("jmap_with_imap.py");
     script.args([https.to_string(), server.port(Service::Imaps).to_string()]).arg(server.authority());
     run(script.args([&address("ann"), PASSWORD])).succeeded();

@@ -57,6 +57,7 @@ pub(super) async fn call(
         "Quota/get" => quota::get(request, arguments).await?,
         "Quota/changes" => quota::changes(request, arguments).await?,
         "Quota/query" => quota::query(request, arguments).await?,
+        "Quota/queryChanges" => quota::query_changes(request, arguments).await?,
         "PushSubscription/get" => push_subscription::get(request, arguments).await?,
         "PushSubscription/set" => Box::pin(push_subscription::set(request, arguments)).await?,
         _ => return Err(MethodError::new("unknownMethod")),

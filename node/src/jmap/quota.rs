@@ -72,6 +72,22 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     Ok(response)
 }
 
+/// Returns the ids of the quotas that match a filter (RFC 9425 §4.4).
+async fn results(
+    request: &Request<'_>,
+    filter: Option<&Map<String, Value>>,
+) -> MethodResult<Vec<&'static str>> {
+    let is_match = |object: &Map<String, Value>| {
+        filter.into_iter().flatten().all(|(name, wanted)| match (&**name, wanted.as_str()) {
+            ("type", Some(wanted)) => wanted == "Email",
+            ("name", Some(wanted)) => object["name"].as_str().is_some_and(|name| name.contains(wanted)),
+            (name, _) => object.get(name) == Some(wanted),
+        })
+    };
+    Ok(objects(request).await?.iter().filter(|object| is_match(object)).map(|_| "Q0").collect())
+}
+
+/// The state of a query is the number of its results: there is at most one, always with the same id.
 pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     struct Arguments {
@@ -80,16 +96,43 @@ pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
         window: Window,
     }
     let given: Arguments = arguments(given)?;
-    let objects = objects(request).await?;
-    let is_match = |object: &Map<String, Value>| {
-        given.filter.iter().flatten().all(|(name, wanted)| match (&**name, wanted.as_str()) {
-            ("type", Some(wanted)) => wanted == "Email",
-            ("name", Some(wanted)) => object["name"].as_str().is_some_and(|name| name.contains(wanted)),
-            (name, _) => object.get(name) == Some(wanted),
-        })
+    let ids = results(request, given.filter.as_ref()).await?;
+    let mut response = given.window.response(&ids::account(request.id()), &ids.len().to_string(), &ids)?;
+    response["canCalculateChanges"] = true.into();
+    Ok(response)
+}
+
+/// RFC 9425 §4.5, RFC 8620 §5.6.
+pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Arguments {
+        filter: Option<Map<String, Value>>,
+        since_query_state: String,
+        max_changes: Option<usize>,
+        #[serde(default)]
+        calculate_total: bool,
+    }
+    let given: Arguments = arguments(given)?;
+    let total = results(request, given.filter.as_ref()).await?.len();
+    let (removed, added) = match (given.since_query_state.as_str(), total) {
+        ("0", 0) | ("1", 1) => (Vec::new(), Vec::new()),
+        ("0", _) => (Vec::new(), vec![json!({ "id": "Q0", "index": 0 })]),
+        ("1", _) => (vec!["Q0"], Vec::new()),
+        _ => return Err(MethodError::new("cannotCalculateChanges")),
     };
-    let ids: Vec<&str> = objects.iter().filter(|object| is_match(object)).map(|_| "Q0").collect();
-    let mut response = given.window.response(&ids::account(request.id()), "0", &ids)?;
-    response["canCalculateChanges"] = false.into();
+    if given.max_changes.is_some_and(|most| removed.len() + added.len() > most) {
+        return Err(MethodError::new("tooManyChanges"));
+    }
+    let mut response = json!({
+        "accountId": ids::account(request.id()),
+        "oldQueryState": given.since_query_state,
+        "newQueryState": total.to_string(),
+        "removed": removed,
+        "added": added,
+    });
+    if given.calculate_total {
+        response["total"] = total.into();
+    }
     Ok(response)
 }
