@@ -3,7 +3,7 @@
 
 use sterna_storage::types::Timestamp;
 
-use super::calendar::{DateTime, Day};
+use sterna_storage::types::calendar::{DateTime, Day};
 
 /// Formats a time in UTC: `Sun, 22 Nov 2026 02:38:00 +0000`.
 pub fn rfc5322(time: Timestamp) -> String {

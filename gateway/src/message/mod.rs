@@ -5,7 +5,6 @@
 pub mod address;
 pub mod authors;
 pub mod base_subject;
-pub mod calendar;
 pub mod cleanup;
 pub mod date;
 pub mod header;

@@ -2,7 +2,7 @@
 
 use sterna_storage::types::Timestamp;
 
-use crate::message::calendar::{DateTime, Day};
+use sterna_storage::types::calendar::{DateTime, Day};
 
 /// Days from 1858-11-17, the start of the Modified Julian Day, to 1970-01-01.
 const JULIAN_EPOCH: i64 = 40_587;

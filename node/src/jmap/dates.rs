@@ -1,7 +1,7 @@
 //! Dates in JSON (RFC 8620 §1.4).
 
-use sterna_gateway::message::calendar::{DateTime, Day};
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::{DateTime, Day};
 
 /// Writes a `UTCDate`, in whole seconds.
 pub(super) fn utc(time: Timestamp) -> String {

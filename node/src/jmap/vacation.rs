@@ -5,10 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use sterna_gateway::message::calendar::Day;
 use sterna_gateway::sieve::Script;
 use sterna_storage::directory::FilterScript;
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::Day;
 
 use super::error::{MethodResult, SetError};
 use super::objects::{GetArguments, SetArguments, SetResults};

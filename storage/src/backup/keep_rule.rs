@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use crate::types::Timestamp;
+use crate::types::calendar::Day;
 
 /// How many backups are kept. Each number selects backups of its own; one that any of them selects is kept, and so is
 /// the newest.
@@ -42,16 +43,10 @@ impl KeepRule {
     }
 }
 
-/// Returns the number of the month of a day, both counted from 1970. Years are counted from March here, so that the
-/// leap day is the last one.
+/// Returns the number of the month of a day, both counted from 1970.
 fn month(day: i64) -> i64 {
-    let day = day + 719_468;
-    let era = day.div_euclid(146_097);
-    let day_of_era = day.rem_euclid(146_097);
-    let year = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    (era * 400 + year) * 12 + month - 1970 * 12 + 2
+    let Day { year, month, .. } = Day::from_epoch_days(day);
+    i64::from(year - 1970) * 12 + i64::from(month) - 1
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 mod address;
 mod backoff;
+pub mod calendar;
 mod credential;
 mod flags;
 mod ids;

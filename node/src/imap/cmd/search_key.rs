@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway::message::Summary;
-use sterna_gateway::message::calendar::Day;
 use sterna_gateway::message::date;
 use sterna_gateway::message::search::{Needle, TextNeedle};
 use sterna_storage::mailstore::{MessageEntry, MessageMetadata};
+use sterna_storage::types::calendar::Day;
 use sterna_storage::types::{Keyword, ModSeq, SystemFlag, Timestamp, Uid, UidSet};
 
 use super::object_id;

@@ -3,8 +3,8 @@
 
 use std::io::Write as _;
 
-use sterna_gateway::message::calendar::{DateTime, Day, MONTHS};
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::{DateTime, Day, MONTHS};
 
 use super::cursor::{Cursor, Parse, SyntaxError};
 

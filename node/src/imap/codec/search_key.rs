@@ -1,6 +1,6 @@
 //! Parsed SEARCH: its return options and keys (RFC 9051 §6.4.4 and extensions).
 
-use sterna_gateway::message::calendar::Day;
+use sterna_storage::types::calendar::Day;
 use sterna_storage::types::{Keyword, ModSeq, SystemFlag};
 
 use super::partial::PartialRange;

@@ -6,8 +6,8 @@ use std::{fs, io};
 
 use anyhow::Context as _;
 use async_trait::async_trait;
-use sterna_gateway::message::calendar::Day;
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::Day;
 
 use super::backup::{Folder, Message};
 use crate::mail_sources::source::{

@@ -1,7 +1,7 @@
 //! Lines between the messages of an mbox file, such as `From ann@example.org Thu Jan  1 00:00:10 1970`.
 
-use sterna_gateway::message::calendar::{Day, MONTHS};
 use sterna_storage::types::Timestamp;
+use sterna_storage::types::calendar::{Day, MONTHS};
 
 /// Returns the date of a separator. It has an English month, a day, a time and a year, in this order, and
 /// after the time possibly a time zone; without one it is in UTC. `None` if the line is a text that begins

@@ -1,6 +1,6 @@
 //! The Gregorian calendar in UTC, for all date formats: header fields, IMAP, output of the command line.
 
-use sterna_storage::types::Timestamp;
+use super::time::Timestamp;
 
 const SECONDS_PER_DAY: i64 = 86_400;
 const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
