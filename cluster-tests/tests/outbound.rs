@@ -147,6 +147,32 @@ fn old_server_gets_mail_in_ascii() {
 }
 
 #[test]
+fn redirected_messages_reach_their_new_recipients() {
+    let (names, port, remote) = (NameServer::start(), free_port(), loopback_address());
+    let server = server(&names, port);
+    names.add_address("wrong.test", loopback_address());
+    names.add_address("right.test", remote);
+    let sink = Sink::accepting(remote, port);
+    mail::submit(&server, "ann", &["x@wrong.test", "y@wrong.test"], "Subject: redirected\r\n\r\nHello.\r\n");
+    // An entry that is being delivered is skipped.
+    let redirect = |options: &[&str]| {
+        wait_for("a redirected message", || {
+            let said = server.cli(&[&["queue", "redirect"], options].concat()).stdout;
+            said.contains("1 messages are redirected").then_some(())
+        });
+    };
+    redirect(&["--recipient", "x@wrong.test", "--to", "right.test"]);
+    assert!(sink.wait_for(1)[0].contains("X-Rcpt-Args: <x@right.test>"));
+    redirect(&["--all", "--to", &address("bob")]);
+    wait_for("an empty queue", || mail::queue(&server).is_empty().then_some(()));
+    wait_for("the trace", || {
+        let found = server.cli(&["trace", "--recipient", &address("bob"), "--json"]).stdout;
+        (found.contains("\"redirected\"") && found.contains("\"filed\"")).then_some(())
+    });
+    assert_eq!(sink.messages().len(), 1);
+}
+
+#[test]
 fn queue_commands_act_on_selected_messages() {
     let names = NameServer::start();
     let server = server(&names, free_port());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU8;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::due_index::DueIndexCache;
@@ -198,6 +199,28 @@ impl Queue {
             Ok(())
         };
         self.change(id, due_now).await
+    }
+
+    /// Replaces the entry's payload by what `rewrite` makes of it, and makes the entry due at `now`. One that is on hold
+    /// stays so. `NotFound` if there is no such entry, `Invalid` while a worker has claimed it.
+    pub async fn rewrite(
+        &self,
+        id: QueueId,
+        now: Timestamp,
+        rewrite: impl Fn(&Bytes) -> Result<Bytes> + Send + Sync,
+    ) -> Result<()> {
+        let rewritten = self.inner.db.run_once(OperationId::random(), async |tx| {
+            let before = entry::head(tx, id).await?;
+            if before.claim.is_some() {
+                return Err(Error::Invalid("the message is being delivered: try again".into()));
+            }
+            let payload = rewrite(&entry::payload(tx, id).await?)?;
+            entry::set_payload(tx, id, &payload, false)?;
+            // Written even if unchanged: a worker that claims the entry meanwhile must get a conflict.
+            EntryHeader { due: before.due.min(now), ..before.clone() }.replace(tx, id, Some(&before));
+            Ok(())
+        });
+        rewritten.await
     }
 
     /// Deletes the entry, without delivery or report. A worker that has claimed it loses its claim.

@@ -572,3 +572,16 @@ async fn due_entries_of_all_shards_are_claimed_in_few_commits() {
     assert_eq!(queue.claim_due(at(0), 64).await.expect("reads").len(), 64);
     assert_eq!(version().await - before, 4);
 }
+
+#[tokio::test]
+async fn only_unclaimed_entries_are_rewritten() {
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    let id = fixture.put(&queue, 1, 500, Bytes::from_static(b"old")).await.id;
+    let longer = |payload: &Bytes| Ok(Bytes::from([&payload[..], b"er"].concat()));
+    queue.rewrite(id, at(100), longer).await.expect("rewritten");
+    let claims = queue.claim_due(at(100), 10).await.expect("claimed");
+    assert_eq!(claims.iter().map(|claim| &claim.entry.payload[..]).collect::<Vec<_>>(), [b"older"]);
+    assert!(matches!(queue.rewrite(id, at(100), longer).await, Err(Error::Invalid(_))));
+    assert_eq!(queue.entry(id).await.expect("is there").entry.payload, "older");
+}

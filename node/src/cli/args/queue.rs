@@ -25,6 +25,15 @@ pub enum QueueCommand {
     Release(QueueSelection),
     /// Retry delivery of a message now, or of all that match
     Retry(QueueSelection),
+    /// Send a message, or all that match, to another address instead of its waiting recipients
+    Redirect {
+        /// New address; or a domain, to keep the part before the "@"
+        #[arg(long, value_name = "ADDRESS")]
+        to: String,
+        /// The messages.
+        #[command(flatten)]
+        selected: QueueSelection,
+    },
     /// Delete a message, or all that match, from the queue without a bounce to the sender
     Cancel(QueueSelection),
 }

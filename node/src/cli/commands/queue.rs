@@ -2,8 +2,9 @@
 
 use anyhow::bail;
 use hyper::Method;
+use serde_json::Value;
 
-use crate::cli::api_client::query_string;
+use crate::cli::api_client::{percent_encode, query_string};
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{QueueCommand, QueueFilter, QueueSelection, QueueState};
 use crate::cli::output::{Column, cell};
@@ -43,6 +44,7 @@ impl ApiCommands {
             QueueCommand::Hold(selected) => self.act(selected, ("hold", "on hold")).await,
             QueueCommand::Release(selected) => self.act(selected, ("release", "released")).await,
             QueueCommand::Retry(selected) => self.act(selected, ("retry", "retried now")).await,
+            QueueCommand::Redirect { to, selected } => self.redirect(&to, &selected).await,
             QueueCommand::Cancel(selected) => self.act(selected, ("cancel", "removed from the queue")).await,
         }
     }
@@ -58,16 +60,30 @@ impl ApiCommands {
             };
             return self.changed(&format!("Message {id} is {done}."), &result);
         }
-        let mut query = query(&selected.filter);
+        let result = self.change_selected(&format!("actions/{action}"), &selected).await?;
+        self.changed(&format!("{} messages are {done}.", result["changed"]), &result)
+    }
+
+    async fn redirect(&self, to: &str, selected: &QueueSelection) -> anyhow::Result<()> {
+        let result = self.change_selected(&format!("redirect/{}", percent_encode(to)), selected).await?;
+        if let Some(id) = selected.id.filter(|_| result["changed"] == 0) {
+            bail!("message {id} is not in the queue, or is being delivered: see `sterna queue show {id}`");
+        }
+        self.changed(&format!("{} messages are redirected to {to}.", result["changed"]), &result)
+    }
+
+    /// Calls a route below `/queue` for all selected messages.
+    async fn change_selected(&self, route: &str, selected: &QueueSelection) -> anyhow::Result<Value> {
+        let mut query =
+            query(&selected.filter) + &query_string([("id", selected.id.map(|id| id.to_string()))]);
         if query.is_empty() && !selected.all {
             bail!("name a message by its id, select some by options such as --sender, or all by --all");
         }
         if selected.all {
             query.push_str("&all=true");
         }
-        let path = format!("/queue/actions/{action}?{}", query.trim_start_matches('&'));
-        let result = self.client.stream_progress(Method::POST, &path, &self.output, "messages").await?;
-        self.changed(&format!("{} messages are {done}.", result["changed"]), &result)
+        let path = format!("/queue/{route}?{}", query.trim_start_matches('&'));
+        self.client.stream_progress(Method::POST, &path, &self.output, "messages").await
     }
 }
 

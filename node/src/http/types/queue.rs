@@ -73,6 +73,8 @@ pub struct CountsView {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueQuery {
+    /// Queue id of the only message.
+    pub id: Option<String>,
     /// Address or domain of the sender; `<>` for reports.
     pub sender: Option<String>,
     /// Address or domain of a recipient that still waits.
@@ -96,7 +98,10 @@ pub struct QueueQuery {
 impl QueueQuery {
     /// Returns whether every message matches.
     pub fn selects_all(&self) -> bool {
-        !self.needs_envelope() && self.older_than_seconds.is_none() && self.state.is_none()
+        self.id.is_none()
+            && !self.needs_envelope()
+            && self.older_than_seconds.is_none()
+            && self.state.is_none()
     }
 
     /// Returns whether the envelope decides.
