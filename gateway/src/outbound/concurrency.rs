@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use crate::limits;
 
 /// Maximum numbers of deliveries.
+#[derive(Clone, Copy)]
 pub(super) struct ConcurrencyLimits {
     /// In parallel.
     pub(super) connections: usize,

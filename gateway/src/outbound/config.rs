@@ -18,7 +18,7 @@ pub struct OutboundConfig {
     /// Maximum number of parallel deliveries in total.
     pub connections: usize,
     /// Maximum number of deliveries that wait, in total. A destination gets a part of them, so that a slow one does
-    /// not block others; further deliveries return to the queue for some seconds.
+    /// not block others; further deliveries return to the queue for some seconds. Bulk mail has as many of its own.
     pub waiting: usize,
     /// What replies of receivers ask for, besides those that are known.
     pub replies: Vec<ReplyRule>,

@@ -11,8 +11,9 @@ use tokio::time::Instant;
 
 use super::content::Content;
 use super::request::ClaimCheck;
-use super::route_config::TlsPolicy;
+use super::route_config::{SourceAddress, TlsPolicy};
 use super::route_rules::{RouteRule, TlsRequirement};
+use super::sender_key::SenderKey;
 use super::stream::ClientStream;
 use super::time_limit::{TimeLimit, TooSlow};
 use crate::limits;
@@ -25,7 +26,7 @@ use crate::smtp::client::{
 pub(super) enum ConnectionError {
     #[error("cannot connect: {0}")]
     Connect(io::Error),
-    /// The route's source address cannot be used.
+    /// None of the route's source addresses can be used.
     #[error("cannot connect from {0}: {1}")]
     Source(IpAddr, io::Error),
     /// This server's login at a relay host failed, or its password cannot be read.
@@ -94,31 +95,40 @@ impl TransactionError {
 pub(super) struct ConnectOptions<'a> {
     pub(super) host: &'a str,
     pub(super) address: SocketAddr,
+    /// For source addresses without a name of their own.
     pub(super) helo_name: &'a str,
     pub(super) rule: &'a RouteRule,
+    /// Selects the source address.
+    pub(super) sender: SenderKey,
     /// The route's policy, or `Off` after a failed handshake.
     pub(super) tls: TlsPolicy,
     pub(super) login: Option<ClientCredentials>,
 }
 
 impl ConnectOptions<'_> {
-    fn client_config(&self) -> ClientConfig {
+    fn client_config(&self, source: Option<&SourceAddress>) -> ClientConfig {
         let tls = match self.tls {
             TlsPolicy::Off | TlsPolicy::Implicit => TlsUse::Never,
             TlsPolicy::Opportunistic => TlsUse::IfOffered,
             TlsPolicy::Required => TlsUse::Required,
         };
-        ClientConfig { helo_name: self.helo_name.to_owned(), lmtp: false, tls, login: self.login.clone() }
+        let own_name = source.and_then(|source| source.helo_name.as_ref());
+        let helo_name = own_name.map_or(self.helo_name, |name| name.as_str()).to_owned();
+        ClientConfig { helo_name, lmtp: false, tls, login: self.login.clone() }
     }
 
-    /// Creates a socket that connects from the route's source address.
-    fn socket(&self) -> Result<TcpSocket, ConnectionError> {
+    /// Creates a socket that connects from the first of the sender's source addresses that this machine has.
+    fn socket(&self) -> Result<(TcpSocket, Option<&SourceAddress>), ConnectionError> {
         let socket = if self.address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
         let socket = socket.map_err(ConnectionError::Connect)?;
-        if let Some(source) = self.rule.source_for(self.address) {
-            socket.bind((source, 0).into()).map_err(|error| ConnectionError::Source(source, error))?;
+        let mut failed = None;
+        for source in self.rule.sources_for(self.address, self.sender) {
+            match socket.bind((source.address, 0).into()) {
+                Ok(()) => return Ok((socket, Some(source))),
+                Err(error) => failed = Some(ConnectionError::Source(source.address, error)),
+            }
         }
-        Ok(socket)
+        failed.map_or(Ok((socket, None)), Err)
     }
 }
 
@@ -137,6 +147,8 @@ pub(super) struct ClientConnection {
     input: BytesMut,
     pub(super) address: SocketAddr,
     pub(super) route_id: usize,
+    /// The source address that was tried first. The connection is reused for senders with the same one.
+    pub(super) first_source: Option<IpAddr>,
     /// Whether TLS is active.
     pub(super) is_secured: bool,
     tls_policy: TlsPolicy,
@@ -154,13 +166,16 @@ impl ClientConnection {
     /// [`ConnectionError::Tls`], the caller may connect again without TLS.
     pub(super) async fn open(dial: ConnectOptions<'_>) -> Result<Self, ConnectionError> {
         let is_implicit = dial.tls == TlsPolicy::Implicit;
-        let wire = ClientStream::connect(dial.socket()?, dial.address).await;
+        let (socket, source) = dial.socket()?;
+        let first_source = dial.rule.sources_for(dial.address, dial.sender).next().map(|first| first.address);
+        let wire = ClientStream::connect(socket, dial.address).await;
         let mut session = Self {
             wire: wire.map_err(ConnectionError::Connect)?,
-            client: Client::open(dial.client_config(), is_implicit),
+            client: Client::open(dial.client_config(source), is_implicit),
             input: BytesMut::new(),
             address: dial.address,
             route_id: dial.rule.id,
+            first_source,
             is_secured: false,
             // Not `dial.tls`: it may require TLS where certificates are not verified.
             tls_policy: dial.rule.config.tls,

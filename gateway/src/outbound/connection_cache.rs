@@ -1,5 +1,6 @@
 //! Cache of idle connections to other servers, reused for later messages.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use tokio::time::Instant;
 
 use super::connection::ClientConnection;
 use super::route_rules::RouteRule;
+use super::sender_key::SenderKey;
 use crate::limits;
 
 /// Idle connections of all deliveries.
@@ -18,7 +20,8 @@ pub(super) struct ConnectionCache {
 
 #[derive(Default)]
 struct Idle {
-    sessions: Vec<ClientConnection>,
+    /// Oldest first. Boxed, because taking one moves its neighbours.
+    sessions: VecDeque<Box<ClientConnection>>,
     /// Set at shutdown: further connections are not cached.
     is_closed: bool,
 }
@@ -35,22 +38,28 @@ impl ConnectionCache {
     }
 
     /// Removes and returns the most recently used idle connection of the route to the address. If the route
-    /// verifies certificates, the connection must have verified that of this host.
+    /// verifies certificates, the connection must have verified that of this host. Its source address must be the one for
+    /// the sender.
     pub(super) fn take_idle(
         &self,
         rule: &RouteRule,
         host: &str,
         address: SocketAddr,
+        sender: SenderKey,
     ) -> Option<ClientConnection> {
         let now = Instant::now();
+        let first_source = rule.sources_for(address, sender).next().map(|source| source.address);
         let sessions = &mut self.idle.lock().sessions;
         let is_any_host = !rule.config.tls.verifies_hosts();
         let fits = |session: &ClientConnection| {
-            session.address == address && session.route_id == rule.id && (is_any_host || session.host == host)
+            session.address == address
+                && session.route_id == rule.id
+                && session.first_source == first_source
+                && (is_any_host || session.host == host)
         };
         let fresh = |session: &ClientConnection| now.duration_since(session.idle_since) < self.max_idle;
         let position = sessions.iter().rposition(|session| fits(session) && fresh(session))?;
-        Some(sessions.remove(position))
+        sessions.remove(position).map(|session| *session)
     }
 
     /// Caches a connection for the next delivery. Returns the connection that the caller must close, if any:
@@ -61,21 +70,27 @@ impl ConnectionCache {
         if idle.is_closed {
             return Some(session);
         }
-        idle.sessions.push(session);
-        (idle.sessions.len() > limits::OUTBOUND_IDLE_CONNECTIONS).then(|| idle.sessions.remove(0))
+        idle.sessions.push_back(Box::new(session));
+        if idle.sessions.len() <= limits::OUTBOUND_IDLE_CONNECTIONS {
+            return None;
+        }
+        idle.sessions.pop_front().map(|session| *session)
     }
 
     /// Removes and returns the connections that have been idle for `max_idle`.
     pub(super) fn expired(&self) -> Vec<ClientConnection> {
         let now = Instant::now();
-        let is_old = |session: &mut ClientConnection| now.duration_since(session.idle_since) >= self.max_idle;
-        self.idle.lock().sessions.extract_if(.., is_old).collect()
+        let sessions = &mut self.idle.lock().sessions;
+        let old =
+            sessions.iter().take_while(|session| now.duration_since(session.idle_since) >= self.max_idle);
+        let count = old.count();
+        sessions.drain(..count).map(|session| *session).collect()
     }
 
     /// Closes the cache: returns all connections, and accepts no further ones.
     pub(super) fn close(&self) -> Vec<ClientConnection> {
         let mut idle = self.idle.lock();
         idle.is_closed = true;
-        std::mem::take(&mut idle.sessions)
+        idle.sessions.drain(..).map(|session| *session).collect()
     }
 }

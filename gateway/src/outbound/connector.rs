@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::connection::{ClientConnection, ConnectOptions, ConnectionError};
 use super::host_status::HostStatus;
 use super::relay_login::RelayLogin;
+use super::request::DeliveryRequest;
 use super::route_config::TlsPolicy;
 use super::route_rules::RouteRule;
 use crate::smtp::client::ClientError;
@@ -31,9 +32,9 @@ impl Connector {
         rule: &RouteRule,
         host: &str,
         address: SocketAddr,
-        sender_tls: SenderTls,
+        job: &DeliveryRequest,
     ) -> Result<ClientConnection, ConnectionError> {
-        let is_optional = sender_tls == SenderTls::Optional;
+        let is_optional = job.request.sender_tls == SenderTls::Optional;
         let tls = match rule.config.tls {
             // If it fails now, someone on the way may prevent it.
             TlsPolicy::Opportunistic if !is_optional && self.hosts.had_tls(address) => TlsPolicy::Required,
@@ -41,7 +42,8 @@ impl Connector {
             policy => policy,
         };
         let helo_name = rule.config.helo_name.as_ref().map_or(self.helo_name.as_str(), DomainName::as_str);
-        let dial = ConnectOptions { host, address, helo_name, rule, tls, login: None };
+        let dial =
+            ConnectOptions { host, address, helo_name, rule, sender: job.sender_key(), tls, login: None };
         let connected = match &rule.login {
             Some(login) => self.connect_with_login(dial, login).await,
             None => self.connect_with_fallback(dial).await,

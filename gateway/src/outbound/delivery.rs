@@ -175,7 +175,9 @@ impl<'r> DestinationAttempt<'r> {
     async fn try_address(&mut self, host: &str, address: SocketAddr) -> Next {
         let label = format!("{host} [{}]", address.ip());
         // A kept connection may be stale: then open a new one.
-        if let Some(session) = self.servers.connections.take_idle(&self.rule, host, address) {
+        if let Some(session) =
+            self.servers.connections.take_idle(&self.rule, host, address, self.job.sender_key())
+        {
             match self.transact(session, &label).await {
                 Ok(next) => return next,
                 Err(broken) if broken.is_stale() => {}
@@ -188,9 +190,8 @@ impl<'r> DestinationAttempt<'r> {
             self.results.fail_pending(&RecipientFailure::temporary("4.4.1", text, None));
             return Next::UncountedAddress;
         }
-        let sender_tls = self.job.request.sender_tls;
         let connected =
-            self.time.run(self.servers.connector.connect(&self.rule, host, address, sender_tls)).await;
+            self.time.run(self.servers.connector.connect(&self.rule, host, address, self.job)).await;
         self.observe(host, &connected);
         let sent = match connected {
             Ok(session) => self.transact(session, &label).await,

@@ -3,10 +3,11 @@
 //!
 //! Reading order: [`Outbound`], [`DeliveryRequest`] and [`DeliveryResult`], `delivery` (one attempt for one
 //! destination, with `attempt_results` and `server_transaction`), `route` (its hosts, by `route_rules`), `connector` with what is known about hosts, `connection` (one
-//! SMTP connection), the stream beneath it (plaintext or TLS), `provider` (limits of large receivers). `strict_sender` only tries a connection,
+//! SMTP connection), the stream beneath it (plaintext or TLS), `provider` (limits of large receivers), `bulk` (mail that waits for other mail). `strict_sender` only tries a connection,
 //! `own_tlsa` compares this installation's TLSA records with its certificate.
 
 mod attempt_results;
+mod bulk;
 mod concurrency;
 mod config;
 mod connection;
@@ -28,6 +29,7 @@ mod route;
 mod route_config;
 mod route_rules;
 mod sender;
+mod sender_key;
 mod server_transaction;
 #[cfg(test)]
 mod slow_server_tests;
@@ -45,7 +47,9 @@ pub use own_tlsa::{TlsaComparison, compare_tlsa, tlsa_of_key};
 pub use reply_rules::{ReplyAction, ReplyRule};
 pub use request::{ClaimCheck, DeliveryRequest, DeliveryResult, RecipientResult};
 pub use route::{Destination, MailRoute, RouteHost, Router};
-pub use route_config::{AddressFamily, DomainPattern, LoginConfig, RelayConfig, RouteConfig, TlsPolicy};
+pub use route_config::{
+    AddressFamily, DomainPattern, LoginConfig, RelayConfig, RouteConfig, SourceAddress, TlsPolicy,
+};
 pub use sender::Outbound;
 pub use strict_sender::StrictSender;
 pub use tls::{opportunistic as opportunistic_tls, trusting as trusting_tls, verified as verified_tls};

@@ -26,14 +26,29 @@ struct Provider {
     /// Deliveries that may run in parallel.
     allowed: usize,
     running: usize,
+    /// Those of them that are bulk mail.
+    running_bulk: usize,
     /// Accepted messages since `allowed` has changed.
     accepted: usize,
     paused_until: Instant,
     next_pause: Backoff,
     /// Spreads the messages that have to wait.
     pace: Pace,
+    /// The same for bulk mail, so that other mail does not return behind it.
+    bulk_pace: Pace,
     /// The reply that asked for it.
     reply: String,
+}
+
+/// What a delivery waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    /// For the end of a pause, and for a free connection.
+    Bulk,
+    /// The same, but it gets one further connection if bulk mail uses all of them.
+    Personal,
+    /// For nothing: an administrator has asked for the retry.
+    Requested,
 }
 
 /// The provider gets no more mail at present.
@@ -49,16 +64,20 @@ pub(super) struct Limited {
 pub(super) struct ProviderPermit<'p> {
     providers: &'p Providers,
     name: String,
-    is_counted: bool,
+    /// `None` if the provider was not limited when the delivery began.
+    counted_as: Option<Urgency>,
 }
 
 impl Drop for ProviderPermit<'_> {
     fn drop(&mut self) {
-        if self.is_counted
+        if let Some(urgency) = self.counted_as
             && let Some(provider) = self.providers.limited.lock().get_mut(&self.name)
         {
             provider.running = provider.running.saturating_sub(1);
+            provider.running_bulk =
+                provider.running_bulk.saturating_sub(usize::from(urgency == Urgency::Bulk));
             provider.pace.record_end(Instant::now());
+            provider.bulk_pace.record_end(Instant::now());
         }
     }
 }
@@ -80,22 +99,26 @@ impl Providers {
         Self { limited: Mutex::default(), connections, rules }
     }
 
-    /// Returns the permit to deliver to a provider, by one of its hosts. A retry that an administrator has asked for does
-    /// not wait.
-    pub(super) fn permit(&self, host: &str, is_requested: bool) -> Result<ProviderPermit<'_>, Limited> {
+    /// Returns the permit to deliver to a provider, by one of its hosts.
+    pub(super) fn permit(&self, host: &str, urgency: Urgency) -> Result<ProviderPermit<'_>, Limited> {
         let (now, name) = (Instant::now(), provider_of(host).to_ascii_lowercase());
         let mut limited = self.limited.lock();
         let Some(provider) = limited.get_mut(&name) else {
-            return Ok(ProviderPermit { providers: self, name, is_counted: false });
+            return Ok(ProviderPermit { providers: self, name, counted_as: None });
         };
         let pause = provider.paused_until.saturating_duration_since(now);
-        if !is_requested && (!pause.is_zero() || provider.running >= provider.allowed) {
-            let retry_after = pause + provider.pace.retry_after(now);
+        let is_bulk = urgency == Urgency::Bulk;
+        let is_free =
+            provider.running < provider.allowed || (!is_bulk && provider.running == provider.running_bulk);
+        if urgency != Urgency::Requested && !(pause.is_zero() && is_free) {
+            let pace = if is_bulk { &mut provider.bulk_pace } else { &mut provider.pace };
+            let retry_after = pause + pace.retry_after(now);
             let reason = format!("{name} has asked for less mail: {}", provider.reply);
             return Err(Limited { retry_after, reason });
         }
         provider.running += 1;
-        Ok(ProviderPermit { providers: self, name, is_counted: true })
+        provider.running_bulk += usize::from(is_bulk);
+        Ok(ProviderPermit { providers: self, name, counted_as: Some(urgency) })
     }
 }
 
@@ -116,10 +139,12 @@ impl ProviderPermit<'_> {
         let provider = limited.entry(self.name.clone()).or_insert_with(|| Provider {
             allowed: self.providers.connections,
             running: 0,
+            running_bulk: 0,
             accepted: 0,
             paused_until: now,
             next_pause: Backoff::new(limits::PROVIDER_FIRST_PAUSE, limits::PROVIDER_MAX_PAUSE),
             pace: Pace::new(now),
+            bulk_pace: Pace::new(now),
             reply: String::new(),
         });
         // Parallel deliveries are refused together: count them once.
@@ -180,19 +205,34 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn bulk_mail_leaves_limited_provider_open_to_other_mail() {
+        let providers = Providers::new(2, Vec::new());
+        let permit = |urgency| providers.permit("mx1.big.example", urgency);
+        permit(Urgency::Bulk).expect("free").refused(&reply("421 4.7.0 Too many connections\r\n"));
+        let waits = |urgency| permit(urgency).err().expect("a pause").retry_after;
+        let last_bulk = (0..1000).map(|_| waits(Urgency::Bulk)).max();
+        assert!(Some(waits(Urgency::Personal)) < last_bulk);
+        tokio::time::advance(limits::PROVIDER_FIRST_PAUSE).await;
+        let _bulk = permit(Urgency::Bulk).expect("the only connection");
+        assert!(permit(Urgency::Bulk).is_err());
+        let _personal = permit(Urgency::Personal).expect("a further one");
+        assert!(permit(Urgency::Personal).is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn provider_gets_less_and_slowly_more_again() {
         let providers = Providers::new(4, Vec::new());
-        let permit = || providers.permit("mx1.big.example", false);
+        let permit = || providers.permit("mx1.big.example", Urgency::Personal);
         let (first, second) = (permit().expect("free"), permit().expect("free"));
         assert_eq!(first.refused(&reply("550 5.1.1 No such user\r\n")), None);
         assert_eq!(first.refused(&reply("421 4.7.0 Too many connections\r\n")), Some(Request::Slow));
         // Refused at the same time.
         second.refused(&reply("421 4.7.0 Too many connections\r\n"));
-        let limited = providers.permit("mx2.big.example", false).err().expect("a pause");
+        let limited = providers.permit("mx2.big.example", Urgency::Personal).err().expect("a pause");
         assert!(limited.retry_after >= limits::PROVIDER_FIRST_PAUSE, "{limited:?}");
         assert!(limited.reason.contains("421 4.7.0 Too many connections"), "{limited:?}");
-        assert!(providers.permit("mx.other.example", false).is_ok());
-        assert!(providers.permit("mx1.big.example", true).is_ok(), "an administrator wants it");
+        assert!(providers.permit("mx.other.example", Urgency::Personal).is_ok());
+        assert!(providers.permit("mx1.big.example", Urgency::Requested).is_ok(), "an administrator wants it");
 
         tokio::time::advance(limits::PROVIDER_FIRST_PAUSE).await;
         let running = [permit().expect("one of two"), permit().expect("two of two")];

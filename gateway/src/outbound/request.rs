@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::content::Content;
 use super::route::Destination;
+use super::sender_key::SenderKey;
 use crate::deliver::RecipientFailure;
 use crate::smtp::client::OutgoingTransaction;
 
@@ -24,6 +25,14 @@ pub struct DeliveryRequest {
     pub claim_check: Arc<ClaimCheck>,
     /// When an administrator asked for this attempt. Hosts that failed before are tried all the same.
     pub retry_requested: Option<Instant>,
+    /// Whether the message is known to be bulk mail, which waits for other mail.
+    pub is_bulk: bool,
+}
+
+impl DeliveryRequest {
+    pub(super) fn sender_key(&self) -> SenderKey {
+        SenderKey::of(&self.request.sender)
+    }
 }
 
 /// Checks whether the final dot may be sent.

@@ -20,13 +20,28 @@ pub struct RouteConfig {
     pub tls: TlsPolicy,
     /// PEM file with CA certificates that are trusted in addition to the system's.
     pub authority: Option<PathBuf>,
-    /// Addresses of this machine to connect from, at most one of each family. Unless empty, a family without
-    /// an address here is not used.
-    pub source_addresses: Vec<IpAddr>,
-    /// Name in EHLO, which should be the reverse name of these addresses; `None`: that of this server.
+    /// Addresses to connect from. Unless empty, a family without an address here is not used.
+    pub source_addresses: Vec<SourceAddress>,
+    /// Name in EHLO for source addresses without one of their own; `None`: that of this server.
     pub helo_name: Option<DomainName>,
     /// Which of a host's addresses to try first. Those of both families alternate.
     pub first_family: AddressFamily,
+}
+
+/// An address that mail leaves from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SourceAddress {
+    /// The address. A node that does not have it uses the route's next one.
+    pub address: IpAddr,
+    /// Name in EHLO, which should be the reverse name of the address; `None`: that of the route.
+    pub helo_name: Option<DomainName>,
+}
+
+impl SourceAddress {
+    /// Returns the family of the address.
+    pub fn family(&self) -> AddressFamily {
+        AddressFamily::of(self.address)
+    }
 }
 
 /// Recipient domains of a route.

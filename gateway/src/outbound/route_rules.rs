@@ -7,7 +7,8 @@ use sterna_storage::types::DomainName;
 
 use super::config::OutboundConfig;
 use super::relay_login::RelayLogin;
-use super::route_config::{AddressFamily, DomainPattern, RouteConfig, TlsPolicy};
+use super::route_config::{AddressFamily, DomainPattern, RouteConfig, SourceAddress, TlsPolicy};
+use super::sender_key::SenderKey;
 use super::tls;
 use crate::dns::interleave;
 use crate::net::TlsError;
@@ -91,19 +92,27 @@ impl RouteRule {
         Self { id: self.id + ids, config, tls: Some(tls), login: None, required_by: Some(requirement) }
     }
 
-    /// Returns the address to connect from; `None` leaves it to the system.
-    pub(super) fn source_for(&self, address: SocketAddr) -> Option<IpAddr> {
-        self.source_of(AddressFamily::of(address.ip()))
+    /// Returns the addresses to connect from, in the order to try them; none leaves it to the system. A sender always
+    /// begins with the same one, since greylisting expects the retry from the address of the first attempt.
+    pub(super) fn sources_for(
+        &self,
+        address: SocketAddr,
+        sender: SenderKey,
+    ) -> impl Iterator<Item = &SourceAddress> {
+        let sources = self.sources_of(AddressFamily::of(address.ip()));
+        let count = sources.clone().count();
+        sources.cycle().skip(sender.choose(count)).take(count)
     }
 
-    fn source_of(&self, family: AddressFamily) -> Option<IpAddr> {
-        self.config.source_addresses.iter().copied().find(|source| AddressFamily::of(*source) == family)
+    fn sources_of(&self, family: AddressFamily) -> impl Iterator<Item = &SourceAddress> + Clone {
+        self.config.source_addresses.iter().filter(move |source| source.family() == family)
     }
 
     /// Returns the usable ones of a host's addresses, in the order to try them.
     pub(super) fn usable_addresses(&self, addresses: Vec<IpAddr>) -> Vec<IpAddr> {
         let is_usable = |address: &IpAddr| {
-            self.config.source_addresses.is_empty() || self.source_of(AddressFamily::of(*address)).is_some()
+            self.config.source_addresses.is_empty()
+                || self.sources_of(AddressFamily::of(*address)).next().is_some()
         };
         let is_first = |address: &IpAddr| AddressFamily::of(*address) == self.config.first_family;
         let (first, second) = addresses.into_iter().filter(is_usable).partition(is_first);

@@ -3,7 +3,8 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::concurrency::{Busy, Concurrency, ConcurrencyLimits};
+use super::bulk::{BulkMail, SenderPermit};
+use super::concurrency::{Busy, Concurrency, ConcurrencyLimits, DeliveryPermit};
 use super::config::OutboundConfig;
 use super::connection::ClientConnection;
 use super::connection_cache::ConnectionCache;
@@ -11,7 +12,7 @@ use super::connector::Connector;
 use super::dane::{DaneRoutes, HostRules};
 use super::delivery::{DestinationAttempt, Servers};
 use super::host_status::HostStatus;
-use super::provider::{Limited, Providers};
+use super::provider::{Limited, Providers, Urgency};
 use super::request::{DeliveryRequest, DeliveryResult};
 use super::required_tls::{PolicyRoute, RequiredTls};
 use super::route::{MailRoute, Router};
@@ -34,6 +35,7 @@ struct Inner {
     config: OutboundConfig,
     router: Router,
     deliveries: Concurrency,
+    bulk: BulkMail,
     providers: Providers,
     servers: Servers,
     /// Set if MTA-STS policies are followed.
@@ -58,11 +60,11 @@ impl Outbound {
         idle: Duration,
         greeting_timeout: Duration,
     ) -> Result<Self, TlsError> {
-        let deliveries = Concurrency::new(ConcurrencyLimits {
+        let limits = ConcurrencyLimits {
             connections: config.connections,
             per_destination: config.connections_per_destination,
             waiting: config.waiting,
-        });
+        };
         let connector =
             Connector { helo_name: config.host.clone(), greeting_timeout, hosts: HostStatus::new() };
         let slow = SlowDeliveries::new(config.connections, limits::OUTBOUND_SLOW_AFTER);
@@ -74,7 +76,8 @@ impl Outbound {
             inner: Arc::new(Inner {
                 config,
                 router,
-                deliveries,
+                deliveries: Concurrency::new(limits),
+                bulk: BulkMail::new(limits),
                 providers,
                 servers,
                 sts: OnceLock::new(),
@@ -136,17 +139,30 @@ impl Outbound {
         }
     }
 
+    /// Waits until it is the turn of this delivery.
+    async fn permits(&self, job: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
+        let destination = job.destination.to_string();
+        let is_bulk = job.is_bulk || reports::is_report_sender(&job.request.sender);
+        let sender = self.inner.bulk.permit(&destination, job.sender_key(), is_bulk).await?;
+        Ok((sender, self.inner.deliveries.permit(&destination).await?))
+    }
+
     /// Makes one delivery attempt.
     pub async fn deliver(&self, job: &DeliveryRequest) -> DeliveryResult {
         let inner = &*self.inner;
         let rule = inner.router.rule(&job.destination);
-        let _permit = match inner.deliveries.permit(&job.destination.to_string()).await {
-            Ok(permit) => permit,
+        let (sender, _permit) = match self.permits(job).await {
+            Ok(permits) => permits,
             Err(Busy(retry_after)) => return DeliveryResult::Busy { retry_after, reason: None },
         };
         let route = inner.router.route(&job.destination, rule).await;
         let host = route.as_ref().ok().and_then(|route| route.hosts.first()).map_or("", |host| &host.name);
-        let provider = match inner.providers.permit(host, job.retry_requested.is_some()) {
+        let urgency = match job.retry_requested {
+            Some(_) => Urgency::Requested,
+            None if sender.is_bulk() => Urgency::Bulk,
+            None => Urgency::Personal,
+        };
+        let provider = match inner.providers.permit(host, urgency) {
             Ok(permit) => permit,
             Err(Limited { retry_after, reason }) => {
                 return DeliveryResult::Busy { retry_after, reason: Some(reason) };

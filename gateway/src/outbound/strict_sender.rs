@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::connection::{ClientConnection, ConnectOptions};
 use super::route_config::{AddressFamily, DomainPattern, RouteConfig, TlsPolicy};
 use super::route_rules::RouteRule;
+use super::sender_key::SenderKey;
 use super::tls;
 use crate::limits::STRICT_SENDER_TIMEOUT;
 use crate::net::{TlsError, VerifiedTls};
@@ -41,8 +42,15 @@ impl StrictSender {
     /// sent.
     pub async fn connect(&self, host: &str, address: SocketAddr) -> Result<(), String> {
         let Self { rule, verifier, helo_name } = self;
-        let options =
-            ConnectOptions { host, address, helo_name, rule, tls: TlsPolicy::Required, login: None };
+        let options = ConnectOptions {
+            host,
+            address,
+            helo_name,
+            rule,
+            sender: SenderKey::default(),
+            tls: TlsPolicy::Required,
+            login: None,
+        };
         match tokio::time::timeout(STRICT_SENDER_TIMEOUT, ClientConnection::open(options)).await {
             Ok(Ok(connection)) => {
                 let verified = verifier.check(connection.certificates(), host);

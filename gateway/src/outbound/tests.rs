@@ -155,10 +155,11 @@ pub(super) fn at(host: u8, port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 1, host], port))
 }
 
-/// Returns a port that is free on the addresses of this file.
+/// Returns a port that is free on the addresses of this file. It stays bound on another address, so that no other test
+/// gets it.
 pub(super) async fn free_port() -> u16 {
-    let probe = TcpListener::bind("127.0.1.1:0").await.expect("loopback");
-    probe.local_addr().expect("bound").port()
+    let probe = std::net::TcpListener::bind("127.0.1.1:0").expect("loopback");
+    Box::leak(Box::new(probe)).local_addr().expect("bound").port()
 }
 
 async fn outbound(port: u16, records: &[&str]) -> (Outbound, TestZone) {
@@ -192,6 +193,7 @@ fn job(outbound: &Outbound, recipients: &[&str]) -> DeliveryRequest {
         content: Content::loaded("Subject: x\r\n\r\n.body\r\n"),
         claim_check: Arc::new(|| async { true }.boxed()),
         retry_requested: None,
+        is_bulk: false,
     }
 }
 
@@ -613,7 +615,10 @@ async fn routes_connect_from_their_source_address() {
     let port = free_port().await;
     let route = |domains: &str, source: &str| RouteConfig {
         relay: None,
-        source_addresses: vec![source.parse().expect("an address")],
+        source_addresses: vec![SourceAddress {
+            address: source.parse().expect("an address"),
+            helo_name: None,
+        }],
         helo_name: Some("mail2.us.test".parse().expect("a name")),
         ..relay(domains, 0, port)
     };
@@ -632,6 +637,55 @@ async fn routes_connect_from_their_source_address() {
         "the host has no address of the source's family"
     );
     assert_eq!(count(&seen, "(connection)"), 1);
+}
+
+#[tokio::test]
+async fn each_sender_keeps_one_of_several_source_addresses() {
+    let port = free_port().await;
+    let source = |(address, name): (&str, &str)| SourceAddress {
+        address: address.parse().expect("an address"),
+        helo_name: name.parse().ok(),
+    };
+    // The last address belongs to another node.
+    let sources = [("127.0.1.8", "eight.us.test"), ("127.0.1.9", ""), ("192.0.2.1", "other.us.test")];
+    let route = RouteConfig { source_addresses: sources.map(source).into(), ..relay("*", 2, port) };
+    let (outbound, _zone) = with_routes(port, &[], vec![route]).await;
+    let seen = server(at(2, port), Answers { messages: Some(1), ..Answers::default() }).await;
+    let mut used = Vec::new();
+    for number in (0..20).chain(0..20) {
+        let mut request = job(&outbound, &["b@x.test"]);
+        request.request.sender = Some(format!("a{number}@us.test").parse().expect("an address"));
+        assert_eq!(shown(outbound.deliver(&request).await), ["127.0.1.2"]);
+        used.push(std::mem::take(&mut *seen.lock())[..2].join(", "));
+    }
+    assert_eq!(used[..20], used[20..]);
+    used.sort();
+    used.dedup();
+    let expected =
+        ["(connection) from 127.0.1.8, EHLO eight.us.test", "(connection) from 127.0.1.9, EHLO us.test"];
+    assert_eq!(used, expected);
+}
+
+#[tokio::test]
+async fn personal_mail_overtakes_waiting_bulk_mail() {
+    for (is_marked, count) in [(true, 5), (false, 3 * crate::limits::BULK_SENDER_DELIVERIES)] {
+        let port = free_port().await;
+        let zone = TestZone::start(&["x A 127.0.1.2"]).await;
+        let config = OutboundConfig { connections_per_destination: 1, ..config(port) };
+        let outbound = Outbound::new(resolver(&zone), config).expect("cryptography");
+        let seen = server(at(2, port), Answers::default()).await;
+        let mut jobs = vec![DeliveryRequest { is_bulk: is_marked, ..job(&outbound, &["b@x.test"]) }; count];
+        let mut personal = job(&outbound, &["friend@x.test"]);
+        personal.request.sender = Some("ann@us.test".parse().expect("an address"));
+        jobs.push(personal);
+        futures::future::join_all(jobs.iter().map(|job| outbound.deliver(job))).await;
+        let recipients: Vec<String> =
+            seen.lock().iter().filter(|line| line.starts_with("RCPT")).cloned().collect();
+        // It follows the bulk message that is next, and the messages of a sender before that sender counts as bulk.
+        let before = if is_marked { 1 } else { crate::limits::BULK_SENDER_DELIVERIES + 1 };
+        assert_eq!(recipients.iter().position(|line| line.contains("friend@")), Some(before));
+        assert_eq!(recipients.len(), count + 1);
+    }
 }
 
 #[test]

@@ -213,6 +213,7 @@ impl Worker {
             Destination::MailboxServer { .. } => None,
             _ => envelope.return_path.clone(),
         };
+        let is_bulk = group.copy.is_some() || envelope.recipients.len() > limits::BULK_RECIPIENTS;
         let return_path = group.copy.map(|copy| copy.return_path).or(return_path);
         let request = OutgoingTransaction {
             sender: return_path.or_else(|| envelope.sender.clone()),
@@ -235,6 +236,7 @@ impl Worker {
             content,
             claim_check: Arc::new(claim_check),
             retry_requested: None,
+            is_bulk,
         }
     }
 
@@ -271,7 +273,7 @@ impl Worker {
                     match outcome {
                         RecipientResult::Relayed { host, dsn, reply, tls } => {
                             let recipient = &envelope.recipients[at];
-                            tracing::info!(%id, recipient = %recipient.address, host, "delivered");
+                            tracing::info!(%id, recipient = %recipient.address, host, tls, "delivered");
                             let step = steps::step("delivered")
                                 .with("recipient", recipient.address.to_string())
                                 .with("host", host.clone())

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use sterna_gateway::outbound::{
-    AddressFamily, DomainPattern, LoginConfig, RelayConfig, RouteConfig, TlsPolicy,
+    AddressFamily, DomainPattern, LoginConfig, RelayConfig, RouteConfig, SourceAddress, TlsPolicy,
 };
 use sterna_storage::types::DomainName;
 
@@ -27,9 +27,31 @@ struct RouteTable {
     tls: Option<TlsSetting>,
     authority: Option<PathBuf>,
     #[serde(default)]
-    source_addresses: Vec<IpAddr>,
+    source_addresses: Vec<SourceSetting>,
     helo_name: Option<DomainName>,
     address_family: Option<FamilySetting>,
+}
+
+#[derive(Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "write a source address as \"192.0.2.10\" or as { address = \"192.0.2.10\", helo_name = \"out.example.org\" }"
+)]
+enum SourceSetting {
+    Address(IpAddr),
+    Named { address: IpAddr, helo_name: Option<DomainName> },
+}
+
+impl From<&SourceSetting> for SourceAddress {
+    fn from(setting: &SourceSetting) -> Self {
+        match setting {
+            SourceSetting::Address(address) => Self { address: *address, helo_name: None },
+            SourceSetting::Named { address, helo_name } => {
+                Self { address: *address, helo_name: helo_name.clone() }
+            }
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
@@ -82,7 +104,7 @@ pub(super) fn conflicts(routes: &[RouteSection], ipv6: bool) -> Vec<String> {
         if routes[..index].iter().any(|other| other.0.domains == *domains) {
             wrong.push(format!("there are two routes for domain = \"{domains}\": keep one of them"));
         }
-        let is_ipv6 = |address: &IpAddr| AddressFamily::of(*address) == AddressFamily::Ipv6;
+        let is_ipv6 = |source: &SourceAddress| source.family() == AddressFamily::Ipv6;
         if !ipv6 && !source_addresses.is_empty() && source_addresses.iter().all(is_ipv6) {
             wrong.push(format!(
                 "the route for domain = \"{domains}\" has an IPv6 source address only, but outbound.ipv6 is false"
@@ -105,8 +127,9 @@ impl TryFrom<RouteTable> for RouteSection {
         let named = |problem: String| format!("route for {domains}: {problem}");
         let relay = relay(&table).map_err(named)?;
         let tls = tls(&table, relay.as_ref()).map_err(named)?;
-        let first_family = check_addresses(&table).map_err(named)?;
-        let RouteTable { authority, source_addresses, helo_name, .. } = table;
+        let source_addresses: Vec<_> = table.source_addresses.iter().map(SourceAddress::from).collect();
+        let first_family = check_addresses(&table, &source_addresses).map_err(named)?;
+        let RouteTable { authority, helo_name, .. } = table;
         if authority.is_some() && !tls.verifies_hosts() {
             let text = "authority is used only where certificates are verified: set tls = \"required\"";
             return Err(named(text.into()));
@@ -212,24 +235,21 @@ fn tls(table: &RouteTable, relay: Option<&RelayConfig>) -> Result<TlsPolicy, Str
 }
 
 /// Checks the source addresses. Returns the family to try first.
-fn check_addresses(table: &RouteTable) -> Result<AddressFamily, String> {
-    let sources = &table.source_addresses;
+fn check_addresses(table: &RouteTable, sources: &[SourceAddress]) -> Result<AddressFamily, String> {
     let first_family = match table.address_family {
         Some(FamilySetting::Ipv4) => AddressFamily::Ipv4,
         Some(FamilySetting::Ipv6) | None => AddressFamily::Ipv6,
     };
-    let count = |family| sources.iter().filter(|address| AddressFamily::of(**address) == family).count();
-    let counts = [count(AddressFamily::Ipv4), count(AddressFamily::Ipv6)];
-    if counts.iter().any(|count| *count > 1) {
-        return Err(
-            "source_addresses has more than one address of a family: keep one IPv4 and one IPv6 address"
-                .into(),
-        );
+    for (index, SourceAddress { address, .. }) in sources.iter().enumerate() {
+        if address.is_unspecified() || address.is_multicast() {
+            return Err(format!("source_addresses: {address} is not an address of this machine"));
+        }
+        if sources[..index].iter().any(|other| other.address == *address) {
+            return Err(format!("source_addresses has {address} twice"));
+        }
     }
-    if let Some(wrong) = sources.iter().find(|address| address.is_unspecified() || address.is_multicast()) {
-        return Err(format!("source_addresses: {wrong} is not an address of this machine"));
-    }
-    if table.address_family.is_some() && !sources.is_empty() && count(first_family) == 0 {
+    let has_first_family = sources.iter().any(|source| source.family() == first_family);
+    if table.address_family.is_some() && !sources.is_empty() && !has_first_family {
         return Err("source_addresses has no address of the family in address_family".into());
     }
     Ok(first_family)

@@ -2,6 +2,7 @@
 //! the system allows: the stores can always open their files.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use sterna_gateway::limits::OUTBOUND_IDLE_CONNECTIONS;
 
 use crate::config::Config;
 use crate::limits::DESCRIPTORS_RESERVED;
@@ -22,7 +23,7 @@ fn raise() -> usize {
 /// Returns the maximum number of client connections, all listeners together.
 pub(crate) fn connection_limit(config: &Config) -> usize {
     let allowed = raise();
-    let connections = left_for_connections(allowed, config.outbound.connections);
+    let connections = left_for_connections(allowed, config.outbound.connections + OUTBOUND_IDLE_CONNECTIONS);
     let wanted = configured_connections(config);
     if wanted > connections {
         tracing::warn!(

@@ -1,0 +1,20 @@
+//! Identifies the sender of a delivery, to choose its source address and to count its deliveries.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+use crate::smtp::codec::ReversePath;
+
+/// Hash of a reverse-path. It is the same on all nodes of a release.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) struct SenderKey(u64);
+
+impl SenderKey {
+    pub(super) fn of(sender: &ReversePath) -> Self {
+        Self(BuildHasherDefault::<DefaultHasher>::default().hash_one(sender))
+    }
+
+    /// Returns the sender's position among `count` choices; 0 if there are none.
+    pub(super) fn choose(self, count: usize) -> usize {
+        (self.0 % count.max(1) as u64) as usize
+    }
+}
