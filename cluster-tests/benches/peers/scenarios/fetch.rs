@@ -23,7 +23,10 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         session.command(&format!("FETCH 1:* {FLAGS}"))?;
     }
     session.command(&format!("FETCH 1:* {ENVELOPES}"))?;
-    session.command(&format!("FETCH 1:* {BODIES}"))?;
+    // Sterna caches the bodies of a long FETCH when they are read again.
+    for _ in 0..2 {
+        session.command(&format!("FETCH 1:* {BODIES}"))?;
+    }
     stage.settle();
     stage.runs(|stage| {
         fetch(stage, (1, "INBOX"), FLAGS, "flags-small")?;

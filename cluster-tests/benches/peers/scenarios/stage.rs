@@ -80,6 +80,15 @@ impl BenchContext<'_> {
         self.settle();
     }
 
+    /// As [`Self::settle_fully`], and also waits for the search index of the large mailboxes. The indexer would compete
+    /// for the processors, and it reads bodies into the caches.
+    pub(crate) fn settle_after_fill(&self) {
+        self.settle_fully();
+        if !self.options.is_quick {
+            wait_until_quiet(&self.server.roots(), Duration::from_secs(300));
+        }
+    }
+
     /// Logs in by IMAP, without TLS.
     pub(crate) fn imap(&self, user: usize) -> Result<Imap> {
         Imap::log_in(self.server.ports().imap, None, user)

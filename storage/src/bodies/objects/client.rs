@@ -162,6 +162,11 @@ impl ObjectClient {
         }
     }
 
+    /// Returns whether reads may go over the network.
+    pub(crate) fn is_remote(&self) -> bool {
+        self.bucket.is_shared()
+    }
+
     /// Returns the length of an object; `None` if there is none.
     pub(crate) async fn size(&self, name: ObjectName) -> Result<Option<u64>> {
         self.ensure_readable().await?;

@@ -7,13 +7,15 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
 
+use super::frame_cache::Admission;
 use super::reader::{BodyDecoder, BodyReader};
 use crate::bodies::objects::ObjectName;
 use crate::bodies::records::body::{BodyLocation, SegmentId};
 use crate::bodies::store::BodyStore;
 use crate::kv::Transaction;
 use crate::limits::{
-    BODIES_BATCH, BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS, SEGMENT_GAP_OCTETS, SEGMENTS_CONCURRENCY,
+    BODIES_BATCH, BODIES_SCAN, BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS, SEGMENT_GAP_OCTETS,
+    SEGMENTS_CONCURRENCY,
 };
 use crate::types::BodyId;
 use crate::{Error, Result};
@@ -24,6 +26,7 @@ struct Opened {
     at: usize,
     id: BodyId,
     stored: BodyDecoder,
+    admission: Admission,
 }
 
 /// State of a body after the lookup.
@@ -62,11 +65,13 @@ impl BodyStore {
         ids: Vec<BodyId>,
         ahead_octets: u64,
     ) -> impl Stream<Item = Result<BodyReader>> + Send + use<> {
+        let is_cheap_scan = ids.len() >= BODIES_SCAN && !self.inner.objects.is_remote();
+        let admission = if is_cheap_scan { Admission::SecondRead } else { Admission::Always };
         let state = (self.clone(), ids, 0, VecDeque::new());
         stream::unfold(state, move |(bodies, ids, mut at, mut ready)| async move {
             if ready.is_empty() && at < ids.len() {
                 let end = ids.len().min(at + BODIES_BATCH);
-                let outcomes = bodies.open_together(&ids[at..end], ahead_octets).await;
+                let outcomes = bodies.open_together(&ids[at..end], ahead_octets, admission).await;
                 at += outcomes.len();
                 ready.extend(outcomes);
             }
@@ -75,7 +80,12 @@ impl BodyStore {
     }
 
     /// Opens the first bodies, as many as may be in memory at once, but at least one.
-    async fn open_together(&self, ids: &[BodyId], ahead_octets: u64) -> Vec<Result<BodyReader>> {
+    async fn open_together(
+        &self,
+        ids: &[BodyId],
+        ahead_octets: u64,
+        admission: Admission,
+    ) -> Vec<Result<BodyReader>> {
         let mut outcomes = Vec::with_capacity(ids.len());
         let mut packed: BTreeMap<SegmentId, Vec<Opened>> = BTreeMap::new();
         let (mut octets, mut tx) = (0, self.inner.db.begin());
@@ -90,7 +100,7 @@ impl BodyStore {
             outcomes.push(match found {
                 OpenState::Loaded(plain) => Ok(BodyReader::loaded_with(self.clone(), id, plain)),
                 OpenState::Stored(stored) => {
-                    self.open_or_defer(Opened { at, id, stored: *stored }, &mut packed)
+                    self.open_or_defer(Opened { at, id, stored: *stored, admission }, &mut packed)
                 }
                 OpenState::Failed(error) => Err(error),
             });
@@ -123,10 +133,10 @@ impl BodyStore {
         opened: Opened,
         packed: &mut BTreeMap<SegmentId, Vec<Opened>>,
     ) -> Result<BodyReader> {
-        let Opened { id, stored, .. } = &opened;
+        let Opened { id, stored, admission, .. } = &opened;
         match &stored.place {
             BodyLocation::Inline(sealed) if is_loaded(stored) => {
-                let plain = stored.open_whole(self, *id, sealed)?;
+                let plain = stored.open_whole(self, *id, sealed, *admission)?;
                 Ok(BodyReader::loaded_with(self.clone(), *id, plain))
             }
             BodyLocation::Segment(segment, _) if is_loaded(stored) => {
@@ -148,7 +158,7 @@ impl BodyStore {
         bodies.sort_by_key(|body| range_of(&body.stored).start);
         let ranges = merged(bodies.iter().map(|body| range_of(&body.stored)));
         let read = self.inner.objects.get_ranges(ObjectName::Segment(segment), &ranges).await;
-        let opened = bodies.into_iter().map(|Opened { at, id, stored }| {
+        let opened = bodies.into_iter().map(|Opened { at, id, stored, admission }| {
             let wanted = range_of(&stored);
             let found = read.as_ref().ok().and_then(|chunks| {
                 let chunk = ranges.partition_point(|range| range.start <= wanted.start).checked_sub(1)?;
@@ -157,7 +167,7 @@ impl BodyStore {
             });
             let reader = match found {
                 Some(sealed) => stored
-                    .open_whole(self, id, sealed)
+                    .open_whole(self, id, sealed, admission)
                     .map(|plain| BodyReader::loaded_with(self.clone(), id, plain)),
                 // The segment was repacked or cannot be read. Reading the body finds out which.
                 None => Ok(BodyReader::stored_with(self.clone(), id, stored)),

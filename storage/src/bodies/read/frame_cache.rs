@@ -1,12 +1,50 @@
 //! Cache of decrypted frames, limited by memory.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::metrics::CacheRequests;
 use crate::types::BodyId;
 
 /// Estimated overhead of an entry.
 const ENTRY_OCTETS: usize = 150;
+
+/// Bits that record which bodies were read in a scan.
+const SCANNED_BITS: usize = 1 << 20;
+
+/// When a body that was read gets into the cache.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::bodies) enum Admission {
+    Always,
+    /// If it was read a short time ago, too. The first download of a mailbox, or its indexing, then neither evicts the
+    /// bodies that are in use nor pays for new memory.
+    SecondRead,
+}
+
+/// The bodies that scans have read lately, as one bit for each. A bit may stand for another body, which only admits that
+/// one early.
+#[derive(Default)]
+struct Scanned {
+    /// Empty until the first scan.
+    bits: Vec<u64>,
+    count: usize,
+}
+
+impl Scanned {
+    /// Records a body. Returns whether it was recorded already.
+    fn record(&mut self, id: BodyId) -> bool {
+        if self.bits.is_empty() || self.count >= SCANNED_BITS / 16 {
+            *self = Self { bits: vec![0; SCANNED_BITS / 64], count: 0 };
+        }
+        // The last bits of an id are random.
+        let position = u128::from_be_bytes(id.0) as usize % SCANNED_BITS;
+        let (word, bit) = (&mut self.bits[position / 64], 1 << (position % 64));
+        let was_set = *word & bit != 0;
+        *word |= bit;
+        self.count += usize::from(!was_set);
+        was_set
+    }
+}
 
 /// A decrypted frame.
 #[derive(Clone)]
@@ -18,6 +56,7 @@ pub(in crate::bodies) struct Frame {
 /// Frames by body and frame number. Evicts the least useful ones.
 pub(in crate::bodies) struct FrameCache {
     frames: moka::sync::Cache<(BodyId, u32), Frame>,
+    scanned: Mutex<Scanned>,
     requests: CacheRequests,
 }
 
@@ -26,7 +65,7 @@ impl FrameCache {
     pub(in crate::bodies) fn new(octets: u64) -> Self {
         let weigh = |_: &(BodyId, u32), frame: &Frame| (frame.plain.len() + ENTRY_OCTETS) as u32;
         let frames = moka::sync::Cache::builder().max_capacity(octets).weigher(weigh).build();
-        Self { frames, requests: CacheRequests::new("bodies") }
+        Self { frames, scanned: Mutex::default(), requests: CacheRequests::new("bodies") }
     }
 
     pub(in crate::bodies) fn frame(&self, id: BodyId, number: u32) -> Option<Frame> {
@@ -47,7 +86,29 @@ impl FrameCache {
         self.frames.insert((id, number), frame);
     }
 
+    /// Offers a body that has a single frame.
+    pub(in crate::bodies) fn offer(&self, id: BodyId, frame: &Frame, admission: Admission) {
+        if admission == Admission::Always || self.scanned.lock().record(id) {
+            self.insert(id, 0, frame.clone());
+        }
+    }
+
     pub(in crate::bodies) fn clear(&self) {
         self.frames.invalidate_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scan_caches_body_at_second_read() {
+        let (cache, id) = (FrameCache::new(1 << 20), BodyId::random());
+        let frame = Frame { plain: Bytes::from_static(b"text"), last: true };
+        cache.offer(id, &frame, Admission::SecondRead);
+        assert_eq!(cache.whole(id), None);
+        cache.offer(id, &frame, Admission::SecondRead);
+        assert_eq!(cache.whole(id), Some(frame.plain));
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 
-use super::frame_cache::Frame;
+use super::frame_cache::{Admission, Frame};
 use crate::bodies::encryption::frame::{self, FRAME_OCTETS, plain_octets};
 use crate::bodies::encryption::keys::{BodyKey, FrameNumber};
 use crate::bodies::objects::ObjectName;
@@ -150,11 +150,12 @@ impl BodyDecoder {
         bodies: &BodyStore,
         id: BodyId,
         sealed: &[u8],
+        admission: Admission,
     ) -> Result<Bytes> {
         let count = self.header.frames.len() as u32;
         if count == 1 {
             let frame = self.open_frame(0, sealed)?;
-            bodies.inner.cache.insert(id, 0, frame.clone());
+            bodies.inner.cache.offer(id, &frame, admission);
             return Ok(frame.plain);
         }
         let mut whole = BytesMut::with_capacity(self.header.size as usize);

@@ -114,6 +114,8 @@ async fn batch_read_respects_memory_limit() {
         ids.push(house.put(&noise(u64::from(uid), 1_000), owner(uid)).await);
     }
     let bodies = house.reopened().await;
+    // A scan caches what it reads for the second time, which shows how far it has read.
+    bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
     let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
     let first = readers.try_next().await.expect("opens").expect("is there");
     assert!(first.in_memory().is_none());
