@@ -1,7 +1,7 @@
 //! A cluster of three keeps all mail when any node stops, and notices when it has no quorum.
 
-use std::io::Read as _;
-use std::net::TcpListener;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
 use std::time::Instant;
 
 use sterna_cluster_tests::cluster::TestCluster;
@@ -52,21 +52,49 @@ fn killed_node_leaves_its_delivery_to_another() {
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann"], &options);
-    // This server accepts the connection, and sends no greeting.
+    // This server stops before the greeting of the first delivery, and before the last reply of the second.
     let listener = TcpListener::bind((remote, port)).expect("a free port");
     listener.set_nonblocking(true).expect("a socket");
-    mail::submit(&cluster.nodes[0], "ann", &["friend@far.test"], "Subject: once\r\n\r\nHello.\r\n");
-    let (mut delivery, _) = wait_for("a delivery", || listener.accept().ok());
-    delivery.set_nonblocking(false).expect("a socket");
+    let begin = |subject: &str| {
+        mail::submit(
+            &cluster.nodes[0],
+            "ann",
+            &["friend@far.test"],
+            &format!("Subject: {subject}\r\n\r\nHello.\r\n"),
+        );
+        let (delivery, _) = wait_for("a delivery", || listener.accept().ok());
+        delivery.set_nonblocking(false).expect("a socket");
+        delivery
+    };
+    let mut delivery = begin("once");
+    let unanswered = begin("250 lost");
+    receive_without_last_reply(&unanswered);
+    let mut answered = begin("250 sent");
+    receive_without_last_reply(&answered);
+    answered.write_all(b"250 taken\r\n").expect("connected");
+    wait_for("the end of that delivery", || (mail::queue(&cluster.nodes[1]).len() == 2).then_some(()));
     cluster.nodes[0].kill();
     let killed = Instant::now();
     assert_eq!(delivery.read(&mut [0]).expect("it is closed"), 0);
-    drop((delivery, listener));
+    drop((delivery, unanswered, answered, listener));
     let sink = Sink::accepting(remote, port);
-    assert_eq!(sink.wait_for(1).len(), 1);
+    sink.wait_for(2);
     print_uncaptured(&format!("delivered by another node {:.1?} after the kill", killed.elapsed()));
     wait_for("an empty queue", || mail::queue(&cluster.nodes[1]).is_empty().then_some(()));
-    assert_eq!(sink.messages().len(), 1);
+    // Only the message whose 250 was lost has arrived twice.
+    let messages = sink.messages();
+    let count = |subject: &str| messages.iter().filter(|message| message.contains(subject)).count();
+    assert_eq!(["Subject: once", "Subject: 250 lost", "Subject: 250 sent"].map(count), [1, 1, 0]);
+}
+
+/// Replies as a mail server does, until a message has arrived with its final dot.
+fn receive_without_last_reply(mut delivery: &TcpStream) {
+    let mut lines = BufReader::new(delivery).lines().map(|line| line.expect("connected"));
+    for reply in ["220 far.test", "250 far.test", "250 sender", "250 recipient", "354 go on"] {
+        delivery.write_all(format!("{reply}\r\n").as_bytes()).expect("connected");
+        lines.next().expect("a line");
+    }
+    assert!(lines.any(|line| line == "."));
 }
 
 #[test]
