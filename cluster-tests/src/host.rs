@@ -39,12 +39,15 @@ pub fn wait_for<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
 
 /// As [`wait_for`] with another timeout, for work that takes longer the more data there is.
 pub fn wait_within<T>(timeout: Duration, what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + timeout;
+    let begin = Instant::now();
     loop {
+        let asked = Instant::now();
         if let Some(value) = condition() {
             return value;
         }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::park_timeout(Duration::from_millis(20));
+        assert!(begin.elapsed() < timeout, "timed out waiting for {what}");
+        // Many conditions start a program. In a long wait they must leave the processors to other tests.
+        let pause = (asked.elapsed() * 5).min(begin.elapsed() / 4);
+        std::thread::park_timeout(pause.clamp(Duration::from_millis(20), Duration::from_secs(1)));
     }
 }

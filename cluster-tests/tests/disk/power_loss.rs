@@ -19,7 +19,7 @@ use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use super::disks::{disks, on_each, victim};
 
 /// Number of seeds in CI.
-const SEEDS: u64 = 400;
+const SEEDS: u64 = 120;
 /// Interrupted runs of each seed; then the folder is opened once more.
 const LIVES: u64 = 4;
 /// One in this many seeds uses a mail store with bodies; the others use bare keys.

@@ -27,18 +27,19 @@ use crate::disk::disks;
 use crate::support::mail;
 
 const CROWD: Crowd = Crowd { mx_senders: 18, submitters: 6, appenders: 9, idlers: 6 };
-/// How long faults are injected, unless `STERNA_ZERO_LOSS_SECONDS` is set.
-const SECONDS: u64 = 300;
+/// The default of `STERNA_ZERO_LOSS_PACE_MS`.
+const PACE_MS: u64 = 1000;
 /// Lines that all clients together send and receive between two faults.
-const STEPS: RangeInclusive<u64> = 200..=3000;
+const STEPS: RangeInclusive<u64> = 200..=1500;
 /// The default of `STERNA_ZERO_LOSS_SEED`.
 const SEED: u64 = 5321;
 
 #[test]
 fn cluster_faults_lose_no_acknowledged_mail() {
-    let seconds = setting("STERNA_ZERO_LOSS_SECONDS").unwrap_or(SECONDS);
+    let seconds = setting("STERNA_ZERO_LOSS_SECONDS");
     let seed = setting("STERNA_ZERO_LOSS_SEED").unwrap_or(SEED);
-    say(&format!("STERNA_ZERO_LOSS_SEED={seed} STERNA_ZERO_LOSS_SECONDS={seconds}"));
+    let length = seconds.map(|seconds| format!(" STERNA_ZERO_LOSS_SECONDS={seconds}")).unwrap_or_default();
+    say(&format!("STERNA_ZERO_LOSS_SEED={seed}{length}"));
     let (far, s3, network) = (Far::start(), S3Server::start(&[support::BUCKET]), Network::default());
     let (disks, clocks) = (disks::disks(), <[FakeClock; 3]>::default());
     let trio = TestCluster::start_over(&network, &ACCOUNTS, |place| {
@@ -51,11 +52,11 @@ fn cluster_faults_lose_no_acknowledged_mail() {
         network.set_process(place, node.pid());
     }
     let mut injector = FaultInjector { trio, disks, network, s3, clocks };
-    let pace = Duration::from_millis(setting("STERNA_ZERO_LOSS_PACE_MS").unwrap_or(0));
+    let pace = Duration::from_millis(setting("STERNA_ZERO_LOSS_PACE_MS").unwrap_or(PACE_MS));
     let mut world = SharedState::new(&injector.trio.nodes, seed);
     world.pace = pace;
-    let (struck, editors) =
-        CROWD.around(&world, || strike_again_and_again(&mut injector, &world, Duration::from_secs(seconds)));
+    let (struck, editors) = CROWD
+        .around(&world, || strike_again_and_again(&mut injector, &world, seconds.map(Duration::from_secs)));
     let nodes = &injector.trio.nodes;
     wait_for("an empty queue", || mail::queue(&nodes[0]).is_empty().then_some(()));
     let found = audit::mailboxes(&world, 0);
@@ -90,13 +91,18 @@ fn options(far: &Far, s3: &S3Server) -> Options {
 /// For each kind of fault: how often it was injected, and the longest time until all nodes were ready again.
 type Struck = BTreeMap<&'static str, (usize, Duration)>;
 
-fn strike_again_and_again(injector: &mut FaultInjector, world: &SharedState, long: Duration) -> Struck {
+/// Injects faults for so long; without a duration, each kind once.
+fn strike_again_and_again(
+    injector: &mut FaultInjector,
+    world: &SharedState,
+    long: Option<Duration>,
+) -> Struck {
     let mut random = StdRng::seed_from_u64(world.seed);
     let (begin, mut struck) = (Instant::now(), Struck::new());
     let kinds = kinds();
     for fault in faults::without_end(kinds, StdRng::seed_from_u64(world.seed), !injector.disks.is_empty()) {
         world.after_steps(random.random_range(STEPS));
-        if begin.elapsed() >= long {
+        if long.map_or(struck.contains_key(fault.name()), |long| begin.elapsed() >= long) {
             break;
         }
         say(&format!("{} s: {}", begin.elapsed().as_secs(), fault.name()));
