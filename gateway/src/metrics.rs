@@ -45,10 +45,7 @@ pub fn describe() {
     describe_counter!(REFUSED, "Negative replies to SMTP and LMTP clients, by class of reason");
     describe_counter!(DELIVERIES, "Results of delivery attempts, one for each recipient and attempt");
     describe_counter!(VERDICTS, "Messages from other servers that were judged, by action");
-    describe_counter!(
-        RATE_LIMITED,
-        "Recipients refused for now because another server has reached a rate limit"
-    );
+    describe_counter!(RATE_LIMITED, "Recipients of incoming mail that a rate limit has deferred");
     for limit in ["client", "network", "sender", "sender_domain"] {
         counter!(RATE_LIMITED, "limit" => limit).increment(0);
     }
@@ -61,7 +58,7 @@ pub fn describe() {
     for result in ["read", "unreadable"] {
         counter!(DOCUMENTS, "result" => result).increment(0);
     }
-    describe_counter!(LOGINS, "Logins. Locked ones are refused after too many failures");
+    describe_counter!(LOGINS, "Login attempts. The result locked means: too many failures before");
     describe_counter!(
         SENDING_LIMIT,
         "Messages refused because an account has reached its daily limit of recipients"

@@ -6,7 +6,11 @@ use std::str::FromStr;
 use sterna_storage::types::{DomainName, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
+use super::failure::RecipientFailure;
 use crate::smtp::codec::{MailDomain, SmtpAddress};
+
+/// Reason in the queue for a recipient that a redirect has made unnecessary.
+const DUPLICATE: &str = "redirected to an address that is a recipient already";
 
 /// Where the mail goes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,7 +74,9 @@ impl RedirectTarget {
             let new = Recipient::new(to.clone(), DeliveryTarget::Remote, now);
             *recipient = Recipient { original: recipient.original.take(), notify: recipient.notify, ..new };
             if !served.insert(to) {
-                (recipient.state, recipient.reported) = (RecipientState::Delivered, true);
+                // Not `Delivered`: a later redirect would conclude that the address has the message.
+                envelope.record_failure(at, RecipientFailure::permanent("5.0.0", DUPLICATE, None), now);
+                envelope.recipients[at].reported = true;
             }
         }
         redirected
@@ -104,6 +110,20 @@ mod tests {
             target.apply(&mut envelope, now, |one| one.address.to_string().ends_with("@old.test"));
         assert_eq!(redirected.len(), 2);
         envelope.recipients.iter().filter(|one| !one.is_final()).map(|one| one.address.to_string()).collect()
+    }
+
+    #[test]
+    fn repeated_redirects_keep_one_recipient() {
+        let now = Timestamp::from_secs(1);
+        let recipient =
+            |text: &str| Recipient::new(text.parse().expect("valid"), DeliveryTarget::Remote, now);
+        let recipients = ["a@old.test", "b@old.test"].map(recipient);
+        let mut envelope = Envelope::new(None, recipients.into(), DomainId(1), Origin::here(now));
+        for target in ["c@new.test", "c@new.test", "d@new.test", "c@new.test"] {
+            target.parse::<RedirectTarget>().expect("valid").apply(&mut envelope, now, |_| true);
+            let waiting = envelope.recipients.iter().filter(|one| !one.is_final());
+            assert_eq!(waiting.map(|one| one.address.to_string()).collect::<Vec<_>>(), [target]);
+        }
     }
 
     #[test]

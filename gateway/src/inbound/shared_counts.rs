@@ -59,7 +59,7 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
         self.counts.get_with(key, Arc::default)
     }
 
-    /// Shares the counts with other nodes until `stop`. Without the store each node has its own.
+    /// Shares the counts with other nodes until `stop`. While the store is unavailable, each node counts alone.
     pub(super) async fn share(&self, counters: &SharedCounters, stop: &CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(limits::COUNTS_SHARE_INTERVAL)).await.is_some() {
             if let Some(Err(error)) = stop.run_until_cancelled(self.share_once(counters)).await {

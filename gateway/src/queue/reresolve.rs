@@ -81,7 +81,8 @@ fn replace_recipient(
         DeliveryTarget::Local { .. } => known.target == new.target,
         DeliveryTarget::Remote => known.address == new.address,
     };
-    let is_new = |new: &Recipient| !envelope.recipients.iter().any(|known| goes_there(new, known));
+    let served = || envelope.recipients.iter().filter(|known| known.state != RecipientState::Failed);
+    let is_new = |new: &Recipient| !served().any(|known| goes_there(new, known));
     let heir = |new: Recipient| Recipient { address: new.address, target: new.target, ..before.clone() };
     let mut heirs: Vec<Recipient> = into.into_iter().filter(is_new).map(heir).collect();
     let Some(last) = heirs.pop() else {

@@ -1,5 +1,5 @@
-//! Retry policy for transactions: back off and retry, or return the error. The number of runs is limited as
-//! long as nothing can have been committed, the time once a run may have been.
+//! Retry policy for transactions: back off and retry, or return the error. Retries are limited by count,
+//! or by time once the outcome of a commit is unknown.
 
 use std::time::Duration;
 

@@ -18,8 +18,8 @@ pub(super) const DEFERRED: Reply =
 const VERSION: u32 = 6;
 /// Everything that programs may ask to change, as [`EnvelopeEdit`] and [`HeaderEdit`] list it.
 const ACTIONS: u32 = 0xff;
-/// Options that programs may ask for: [`Stage::unwanted`], [`Stage::unanswered`], the end of the body (0x400), refused
-/// recipients (0x800, not used) and [`LEADING_SPACE`].
+/// Protocol flags that are offered to milters: [`Stage::unwanted`], [`Stage::unanswered`], SMFIP_SKIP (0x400) and
+/// [`LEADING_SPACE`]. SMFIP_RCPT_REJ (0x800) is not offered.
 const OPTIONS: u32 = 0x1f_f7ff;
 /// The white space after a field's colon belongs to its value.
 pub(super) const LEADING_SPACE: u32 = 0x10_0000;
@@ -53,7 +53,7 @@ impl Stage {
         }
     }
 
-    /// Returns the option of programs that do not want to hear of this stage.
+    /// Returns the flag that a milter sets to skip this stage.
     pub(super) fn unwanted(self) -> u32 {
         match self {
             Self::Connect => 0x1,
@@ -89,7 +89,7 @@ impl Stage {
 pub(crate) enum HeaderEdit {
     /// Adds a field at the end.
     Add { name: Bytes, value: Bytes },
-    /// Adds a field at a position among all.
+    /// Inserts a field at this position, counting all header fields.
     Insert { position: u32, name: Bytes, value: Bytes },
     /// Replaces the field at a position among those with its name. An empty value removes it.
     Change { position: u32, name: Bytes, value: Bytes },
@@ -167,7 +167,7 @@ pub(super) fn write_stage(out: &mut BytesMut, stage: Stage, facts: &[(&str, &str
     write(out, stage.command(), data);
 }
 
-/// Appends the end of a message that the program does not get to judge.
+/// Appends SMFIC_ABORT, which cancels the current message.
 pub(super) fn write_abort(out: &mut BytesMut) {
     write(out, b'A', &[]);
 }
@@ -197,7 +197,10 @@ pub(super) fn read_choice((command, mut data): (u8, Bytes)) -> io::Result<u32> {
     }
     let (version, _actions, options) = (data.get_u32(), data.get_u32(), data.get_u32());
     if version < 2 || options & !OPTIONS != 0 {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "it asks for options that were not offered"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "unsupported milter version or protocol flags",
+        ));
     }
     Ok(options)
 }

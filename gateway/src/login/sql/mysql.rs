@@ -58,7 +58,7 @@ impl MySql {
         while found.len() < 2
             && let Some(mut row) = rows.next().await.map_err(|error| error.to_string())?
         {
-            // The error would contain the value.
+            // The driver's error is dropped, because it contains the column's value.
             found.push(row.take_opt(0).and_then(Result::ok).ok_or("the first column is no text")?);
         }
         Ok(found)

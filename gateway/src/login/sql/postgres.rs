@@ -60,7 +60,7 @@ impl Postgres {
     ) -> Result<Self, String> {
         let (client, socket) = config.connect_raw(stream, NoTls).await.map_err(text)?;
         let connection = Self { client, _socket: AbortOnDropHandle::new(tokio::spawn(socket)) };
-        // A query that waits for a lock does not notice that its client has left, and would keep its process.
+        // Without a timeout, a query that waits for a lock keeps its backend process after the client disconnects.
         let limit = format!("SET statement_timeout = {}", limits::SQL_TIMEOUT.as_millis());
         connection.client.batch_execute(&limit).await.map_err(text)?;
         Ok(connection)

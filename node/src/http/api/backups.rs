@@ -14,6 +14,7 @@ use sterna_storage::types::{Address, Timestamp};
 use tokio::sync::watch;
 
 use crate::backups::BackupService;
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
 use crate::http::progress::progress_response;
@@ -114,8 +115,11 @@ pub(in crate::http) async fn verify(
 /// Restores an account, a mailbox or a message.
 pub(in crate::http) async fn restore(
     admin: Context,
+    caller: Caller,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Lines<RestoredView>> {
+    // The caller may have created an account at the address of a deleted one.
+    caller.require_mail_access()?;
     let backups = service(&admin)?;
     let RestoreQuery { account, folder, message_id, at, into } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();

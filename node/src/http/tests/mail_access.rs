@@ -25,6 +25,7 @@ async fn administrator_without_right_opens_no_mail() {
         (Method::PUT, "/domains/a.example/scripts/main", json!({ "text": REDIRECT }), 403),
         (Method::PATCH, "/domains/a.example", json!({ "journal": "x@elsewhere.example" }), 403),
         (Method::POST, "/queue/redirect/x@elsewhere.example?all=true", Value::Null, 403),
+        (Method::POST, "/backups/restore?account=user@a.example", Value::Null, 403),
         (Method::POST, "/cluster/tokens", json!({ "uses": 1, "lifetime_seconds": 60 }), 403),
         (Method::PUT, role, json!({ "server": true, "mail_access": true }), 403),
         (Method::PATCH, "/accounts/admin@a.example", json!({ "name": "Has the right" }), 403),

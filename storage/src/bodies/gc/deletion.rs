@@ -35,7 +35,8 @@ impl<'a> DeletionPass<'a> {
 }
 
 impl BodyStore {
-    /// Deletes an object and the rest of its upload. Returns `false` without a request if the pass is refused.
+    /// Aborts an unfinished multipart upload of the object, and deletes the object. Returns `false` without a request
+    /// after too many failures in this pass.
     pub(super) async fn delete(&self, name: ObjectName, pass: &mut DeletionPass<'_>) -> Result<bool> {
         if pass.is_refused() {
             return Ok(false);
@@ -47,8 +48,8 @@ impl BodyStore {
                 self.inner.objects.abort_parts(name, id).await?;
             }
             self.inner.objects.delete(name).await?;
-            // Only now: if the credentials had no rights, both were refused, and the service would keep the
-            // parts forever.
+            // `abort_parts` ignores permission errors, so the upload id is kept until a deletion has succeeded.
+            // Otherwise the parts would leak.
             if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
         };
         if let Err(error) = deleted.await {
