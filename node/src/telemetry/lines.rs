@@ -3,10 +3,10 @@
 
 use std::io::{self, IsTerminal};
 
-use tracing_subscriber::filter::ParseError;
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::filter::{FilterExt, LevelFilter, ParseError, dynamic_filter_fn};
+use tracing_subscriber::layer::{Filter, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, fmt};
+use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 
 use super::SpanExport;
 use crate::config::{LogFormat, LogSection};
@@ -26,9 +26,15 @@ pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<
         LogFormat::Plain => lines.with_ansi(io::stderr().is_terminal()).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
-    let layers = tracing_subscriber::registry().with(lines.with_filter(filter));
+    let layers = tracing_subscriber::registry().with(lines.with_filter(asked_each_time(filter)));
     let started = layers.with(spans.map(SpanExport::layer)).try_init();
     started.map_err(|error| anyhow::anyhow!("logging is already started: {error}"))
+}
+
+/// Makes the subscriber ask the filter for each line that is enabled. A layer's filter keeps its last answer for the
+/// thread, so a library that only asks whether a level is enabled would otherwise suppress the next line.
+fn asked_each_time(filter: EnvFilter) -> impl Filter<Registry> {
+    filter.and(dynamic_filter_fn(|_, _| true).with_max_level_hint(LevelFilter::TRACE))
 }
 
 /// Builds the filter. For the same target a later directive overrides an earlier one.
@@ -42,6 +48,26 @@ fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn query_for_disabled_level_loses_no_line() {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        let lines = fmt::layer().with_writer(file.reopen().expect("writable"));
+        // With a directive for a span, queries reach the filter, as those of the crate `log` do.
+        let filter = asked_each_time(filter("info,[absent]=debug").expect("valid"));
+        assert_eq!(filter.max_level_hint(), Some(LevelFilter::DEBUG));
+        tracing::subscriber::with_default(
+            tracing_subscriber::registry().with(lines.with_filter(filter)),
+            || {
+                for _ in 0..2 {
+                    let _ = tracing::enabled!(tracing::Level::DEBUG);
+                    tracing::info!("the next line");
+                }
+            },
+        );
+        let written = std::fs::read_to_string(file.path()).expect("readable");
+        assert_eq!(written.matches("the next line").count(), 2, "{written}");
+    }
 
     #[test]
     fn openraft_logs_only_errors_unless_named() {
