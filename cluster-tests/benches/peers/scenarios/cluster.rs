@@ -25,8 +25,10 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     stage.runs(|stage| {
         stage.server.restart()?;
         stage.settle();
-        read(stage, &users[..READ], "cluster-read-first")?;
-        read(stage, &users[..READ], "cluster-read-again")
+        read(stage, &users[..READ], Some("cluster-read-first"))?;
+        // A single server caches the bodies of a long FETCH when they are read again.
+        read(stage, &users[..READ], None)?;
+        read(stage, &users[..READ], Some("cluster-read-again"))
     })
 }
 
@@ -62,8 +64,8 @@ fn deliver_to(stage: &mut BenchContext<'_>, users: &[usize]) -> Result<()> {
     Ok(())
 }
 
-/// Fetches all messages of these users, one user after the other.
-fn read(stage: &mut BenchContext<'_>, users: &[usize], key: &'static str) -> Result<()> {
+/// Fetches all messages of these users, one user after the other. Records the rate if there is a key.
+fn read(stage: &mut BenchContext<'_>, users: &[usize], key: Option<&'static str>) -> Result<()> {
     let mut sessions = users.iter().map(|user| stage.imap(*user)).collect::<Result<Vec<_>>>()?;
     for session in &mut sessions {
         session.select("INBOX")?;
@@ -76,6 +78,8 @@ fn read(stage: &mut BenchContext<'_>, users: &[usize], key: &'static str) -> Res
         }
     }
     let (took, fetched) = (began.elapsed(), sessions.iter().map(|session| session.fetched).sum::<u64>());
-    stage.record(key, fetched as f64 / took.as_secs_f64(), meter.read());
+    if let Some(key) = key {
+        stage.record(key, fetched as f64 / took.as_secs_f64(), meter.read());
+    }
     Ok(())
 }
