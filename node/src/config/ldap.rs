@@ -91,6 +91,11 @@ impl TryFrom<LdapTable> for LdapSection {
     }
 }
 
+/// Returns whether a name, filter or query has a placeholder for the user.
+pub(super) fn names_user(text: &str) -> bool {
+    text.contains("{address}") || text.contains("{local}")
+}
+
 fn is_url(text: &str) -> bool {
     let rest = text.strip_prefix("ldaps://").or_else(|| text.strip_prefix("ldap://"));
     rest.is_some_and(|host| !host.is_empty() && !host.contains(['/', '@', ' ', '?']))
@@ -98,14 +103,13 @@ fn is_url(text: &str) -> bool {
 
 fn user(table: &LdapTable) -> Result<LdapUser, String> {
     let LdapTable { user, search_base, search_filter, search_login, search_password_file, .. } = table;
-    let has_place = |text: &str| text.contains("{address}") || text.contains("{local}");
     let hash_attribute = table.hash_attribute.clone();
     match (user, search_base, search_filter) {
         (Some(_), ..) if hash_attribute.is_some() => {
             Err("hash_attribute needs search_base and search_filter in place of user".into())
         }
         (Some(user), None, None) if search_login.is_none() && search_password_file.is_none() => {
-            match has_place(user) {
+            match names_user(user) {
                 true => Ok(LdapUser::Name(user.clone())),
                 false => {
                     Err("user must contain {address} or {local}, which stand for the user's address".into())
@@ -114,7 +118,7 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
         }
         (Some(_), ..) => Err("user and the settings for a search are both set: keep one of them".into()),
         (None, Some(base), Some(filter)) => {
-            if !has_place(filter) || !filter.starts_with('(') || !filter.ends_with(')') {
+            if !names_user(filter) || !filter.starts_with('(') || !filter.ends_with(')') {
                 return Err(
                     "search_filter must be a filter with {address} or {local}, as in \"(mail={address})\""
                         .into(),

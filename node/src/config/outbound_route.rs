@@ -89,11 +89,15 @@ impl RouteSection {
     /// Returns a warning if the password can be read on the network.
     fn warning(&self) -> Option<String> {
         let RelayConfig { host, login: Some(_), .. } = self.0.relay.as_ref()? else { return None };
-        let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
-        (self.0.tls == TlsPolicy::Off && !is_local).then(|| {
+        (self.0.tls == TlsPolicy::Off && !is_loopback(host)).then(|| {
             format!("outbound.route sends the password for {host} without TLS: remove tls = \"off\"")
         })
     }
+}
+
+/// Returns whether a name or IP address is that of this machine's loopback interface.
+pub(super) fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 /// Returns what is wrong with the tables together.

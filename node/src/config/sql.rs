@@ -7,7 +7,8 @@ use sterna_gateway::login::{SqlConfig, SqlKind, SqlServer};
 use sterna_storage::types::DomainName;
 use url::Url;
 
-use super::ldap::TlsSetting;
+use super::ldap::{TlsSetting, names_user};
+use super::outbound_route::is_loopback;
 
 /// One checked table `[[login.sql]]`.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -47,10 +48,7 @@ impl SqlSection {
 
     /// Returns a warning if hashes leave the machine without TLS.
     pub(super) fn warning(&self) -> Option<String> {
-        let is_local = |host: &str| {
-            host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
-        };
-        let plain = self.0.servers.iter().find(|server| !self.0.tls && !is_local(&server.host))?;
+        let plain = self.0.servers.iter().find(|server| !self.0.tls && !is_loopback(&server.host))?;
         Some(format!("login.sql reads password hashes from {plain} without TLS: remove tls = \"off\""))
     }
 }
@@ -85,12 +83,11 @@ fn server(text: &str) -> Option<SqlServer> {
 }
 
 fn check_query(query: &str) -> Result<(), &'static str> {
-    let has_user = |text: &str| text.contains("{address}") || text.contains("{local}");
-    if !has_user(query) {
+    if !names_user(query) {
         return Err("query must contain {address} or {local}, which stand for the user's address");
     }
     let mut quoted = query.split('\'').skip(1).step_by(2);
-    match quoted.any(|text| has_user(text) || text.contains("{domain}")) {
+    match quoted.any(|text| names_user(text) || text.contains("{domain}")) {
         true => Err("query has a placeholder in quotes: it is a parameter, as in username = {address}"),
         false => Ok(()),
     }

@@ -15,6 +15,7 @@ use super::email_sort::{Comparator, sorted};
 use super::error::{MethodError, MethodResult};
 use super::ids::{self, EmailId, ThreadId};
 use super::objects::Window;
+use super::query_changes::QueryChanges;
 use super::request::{Request, arguments};
 use super::state::EmailState;
 use crate::limits;
@@ -109,18 +110,12 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
         .filter(|(_, (id, _))| changed.contains(id))
         .map(|(index, (id, _))| json!({"id": id.to_string(), "index": index}))
         .collect();
-    if given.max_changes.is_some_and(|most| removed.len() + added.len() > most) {
-        return Err(MethodError::new("tooManyChanges"));
-    }
-    let mut response = json!({
-        "accountId": ids::account(request.id()),
-        "oldQueryState": given.since_query_state,
-        "newQueryState": changes.state.encode(),
-        "removed": removed.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        "added": added,
-    });
-    if given.calculate_total {
-        response["total"] = emails.len().into();
-    }
-    Ok(response)
+    let changes = QueryChanges {
+        old_state: given.since_query_state,
+        new_state: changes.state.encode(),
+        removed: removed.iter().map(ToString::to_string).collect(),
+        added,
+        total: given.calculate_total.then_some(emails.len()),
+    };
+    changes.response(request.id(), given.max_changes)
 }

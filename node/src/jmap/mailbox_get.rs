@@ -12,6 +12,7 @@ use super::error::{MethodError, MethodResult};
 use super::folders::{Folder, Folders};
 use super::ids::{self, ThreadId};
 use super::objects::{GetArguments, Window};
+use super::query_changes::QueryChanges;
 use super::request::{Request, arguments};
 use super::state::MailboxState;
 
@@ -232,20 +233,14 @@ pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
         removed.extend(old.iter().map(|known| id(known.uid_validity)));
         added.extend(results.iter().enumerate().map(|(index, id)| json!({"id": id, "index": index})));
     }
-    if given.max_changes.is_some_and(|most| removed.len() + added.len() > most) {
-        return Err(MethodError::new("tooManyChanges"));
-    }
-    let mut response = json!({
-        "accountId": ids::account(request.id()),
-        "oldQueryState": given.since_query_state,
-        "newQueryState": new.encode(),
-        "removed": removed,
-        "added": added,
-    });
-    if given.calculate_total {
-        response["total"] = results.len().into();
-    }
-    Ok(response)
+    let changes = QueryChanges {
+        old_state: given.since_query_state,
+        new_state: new.encode(),
+        removed,
+        added,
+        total: given.calculate_total.then_some(results.len()),
+    };
+    changes.response(request.id(), given.max_changes)
 }
 
 fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String>> {

@@ -52,6 +52,7 @@ mod push_notifier;
 mod push_states;
 mod push_subscription;
 mod push_worker;
+mod query_changes;
 mod quota;
 mod references;
 mod request;

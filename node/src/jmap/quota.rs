@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::error::{MethodError, MethodResult};
 use super::objects::{GetArguments, Window};
+use super::query_changes::QueryChanges;
 use super::request::{Request, arguments};
 use super::{ids, state};
 
@@ -118,21 +119,15 @@ pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     let (removed, added) = match (given.since_query_state.as_str(), total) {
         ("0", 0) | ("1", 1) => (Vec::new(), Vec::new()),
         ("0", _) => (Vec::new(), vec![json!({ "id": "Q0", "index": 0 })]),
-        ("1", _) => (vec!["Q0"], Vec::new()),
+        ("1", _) => (vec!["Q0".to_owned()], Vec::new()),
         _ => return Err(MethodError::new("cannotCalculateChanges")),
     };
-    if given.max_changes.is_some_and(|most| removed.len() + added.len() > most) {
-        return Err(MethodError::new("tooManyChanges"));
-    }
-    let mut response = json!({
-        "accountId": ids::account(request.id()),
-        "oldQueryState": given.since_query_state,
-        "newQueryState": total.to_string(),
-        "removed": removed,
-        "added": added,
-    });
-    if given.calculate_total {
-        response["total"] = total.into();
-    }
-    Ok(response)
+    let changes = QueryChanges {
+        old_state: given.since_query_state,
+        new_state: total.to_string(),
+        removed,
+        added,
+        total: given.calculate_total.then_some(total),
+    };
+    changes.response(request.id(), given.max_changes)
 }
