@@ -8,7 +8,7 @@ pub mod limits;
 mod line_ends;
 pub mod pop3;
 
-// No fuzz target reaches these, and compiling them with coverage takes minutes.
+// No fuzz target reaches these modules, and compiling them with coverage takes minutes.
 #[cfg(not(fuzzing))]
 pub mod acme;
 #[cfg(not(fuzzing))]

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 /// Maximum length of a POP3 line in octets, without its line ending. RFC 2449 §4 requires 255; a base64
-/// response to AUTH may have four thirds of the gateway's `SASL_RESPONSE_OCTETS`.
+/// response to AUTH may be 4/3 as long as the gateway's `SASL_RESPONSE_OCTETS`.
 pub const POP3_LINE_OCTETS: usize = 12 * 1024;
 
 /// Invalid commands in one POP3 session before it is closed: a client makes few mistakes, a scanner
@@ -37,12 +37,13 @@ pub const POP3_OUTPUT_OCTETS: usize = 16 * 1024;
 // --- IMAP ---
 
 /// Maximum length of an IMAP command with its literals after login, in octets. RFC 2683 §3.2.1.5 requires at
-/// least 8,000 per line; clients with large mailboxes send UID sets of some ten thousand.
+/// least 8,000 per line; clients with large mailboxes send UID sets of tens of thousands of octets.
 pub const IMAP_COMMAND_OCTETS: usize = 65_536;
-/// The same before login, where the longest legitimate command is ID: 30 fields of 1,024 octets (RFC 2971 §3.3).
+/// Maximum length of an IMAP command before login, in octets. At that point the longest legitimate command is
+/// ID: 30 fields of 1,024 octets (RFC 2971 §3.3).
 pub const IMAP_COMMAND_OCTETS_BEFORE_LOGIN: usize = 32_768;
-/// Maximum rest of an overlong line that is read and dropped, in octets. If it is longer, the connection is
-/// closed.
+/// Maximum number of octets that are read and dropped from the rest of an overlong line. If the rest is
+/// longer, the connection is closed.
 pub const IMAP_DROPPED_OCTETS: usize = 1 << 20;
 /// Maximum literal in octets, except for the message of APPEND: mailbox names, passwords, search strings.
 pub const IMAP_LITERAL_OCTETS: u64 = 32_768;
@@ -64,39 +65,42 @@ pub const IMAP_SEARCH_TEXTS: usize = 64;
 pub const IMAP_SEARCH_HEADERS: usize = 256;
 /// Octets of headers that are searched before other sessions get their turn.
 pub const IMAP_SEARCH_PAUSE_OCTETS: usize = 16 * 1024;
-/// Maximum messages in one APPEND (RFC 3502): what is kept of each stays in memory until the last one has arrived.
+/// Maximum messages in one APPEND (RFC 3502): some data of each message stays in memory until the last
+/// message has arrived.
 pub const IMAP_APPEND_MESSAGES: usize = 1_000;
 /// Interval at which a long command reports its progress. RFC 9585 §4 recommends 10 to 15 seconds.
 pub const IMAP_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum criteria of one SORT: more than there are different ones.
+/// Maximum criteria of one SORT. This is more than the number of distinct sort keys.
 pub const IMAP_SORT_CRITERIA: usize = 16;
 /// From this number of messages on, SORT and THREAD compute their result on a thread of its own, so that they do
 /// not delay other sessions.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
 /// Memory of a node for the values by which SEARCH, SORT and THREAD compare messages.
 pub const IMAP_COLUMN_CACHE_OCTETS: u64 = 64 << 20;
-/// Maximum of that for one value of one mailbox: the subjects of about half a million messages.
+/// Maximum memory for one column of one mailbox: enough for the subjects of about half a million messages.
 pub const IMAP_COLUMN_OCTETS: usize = 32 << 20;
-/// Values that no command has used for this long are evicted.
+/// Columns that no command has used for this long are evicted.
 pub const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
-/// Replies that THREAD follows upwards before it joins two threads, to find loops. Below a longer chain the second
-/// thread stays separate.
+/// Maximum ancestors that THREAD checks for a loop before it links two threads. If the chain of ancestors is
+/// longer, the threads stay separate.
 pub const IMAP_THREAD_DEPTH: usize = 1_000;
 /// Maximum patterns in one LIST: each is matched against every mailbox.
 pub const IMAP_LIST_PATTERNS: usize = 64;
-/// Maximum annotations in one command. More cannot be stored with a mailbox, for a user and for all.
+/// Maximum annotations in one command. A mailbox cannot store more than this for a user, private and shared
+/// annotations together.
 pub const IMAP_METADATA_ENTRIES: usize = 200;
 /// Maximum length of an annotation's name, in octets: it is part of a key.
 pub const IMAP_METADATA_NAME_OCTETS: usize = 512;
 /// Maximum URLs between two texts of a message with CATENATE.
 pub const IMAP_CATENATE_URLS: usize = 1_000;
-/// Minimum messages per batch in UIDBATCHES: smaller ones would replace sequence numbers (RFC 10022 §3.1.3.2).
+/// Minimum messages per batch in UIDBATCHES: with smaller batches, a client could use them as a substitute
+/// for sequence numbers (RFC 10022 §3.1.3.2).
 pub const IMAP_UID_BATCH_MIN: u32 = 500;
 /// Maximum groups of events in one NOTIFY.
 pub const IMAP_NOTIFY_GROUPS: usize = 32;
-/// Maximum mailboxes of which one connection can request notifications. Each has a watch in the store.
+/// Maximum mailboxes for which one connection can request notifications. Each has a watch in the store.
 pub const IMAP_NOTIFY_MAILBOXES: usize = 1_000;
-/// Time between two looks at all of them, in case a watch is lost.
+/// Interval at which all mailboxes with notifications are read again, in case a watch was lost.
 pub const IMAP_NOTIFY_RECHECK: Duration = Duration::from_secs(300);
 /// Maximum fields in ID (RFC 2971 §3.3).
 pub const IMAP_ID_FIELDS: usize = 30;
@@ -127,8 +131,8 @@ pub const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 pub const IMAP_COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum pause within the message of an APPEND.
 pub const IMAP_LITERAL_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Minimum rate of an APPEND in octets per second, beside one [`IMAP_LITERAL_IDLE_TIMEOUT`]: a client that
-/// sends an octet a minute would hold a connection and memory for days.
+/// Minimum rate of an APPEND in octets per second; the deadline adds one [`IMAP_LITERAL_IDLE_TIMEOUT`].
+/// Without this limit, a client that sends an octet a minute would hold a connection and memory for days.
 pub const IMAP_LITERAL_RATE: u64 = 256;
 /// How long an APPEND waits for memory from the node's budget.
 pub const IMAP_BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
@@ -139,7 +143,7 @@ pub const IMAP_APPEND_STEP_OCTETS: usize = 64 * 1024;
 pub const IMAP_DISCARD_OCTETS: u64 = 256 << 20;
 /// Invalid commands in one session before it is closed.
 pub const IMAP_ERRORS: u32 = 100;
-/// The same before login, where legitimate clients make hardly any mistakes.
+/// Invalid commands before login that close the session. Legitimate clients make hardly any mistakes there.
 pub const IMAP_ERRORS_BEFORE_LOGIN: u32 = 10;
 /// Failed logins in one session before it is closed.
 pub const IMAP_FAILED_LOGINS: u32 = 5;
@@ -162,20 +166,23 @@ pub const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Timeout for a request to the certificate authority.
 pub const ACME_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum response of the authority, in octets: a certificate chain with a hundred names has some ten thousand.
+/// Maximum response of the authority, in octets: a certificate chain with a hundred names has on the order of
+/// ten thousand.
 pub const ACME_RESPONSE_OCTETS: usize = 1 << 20;
 /// Timeout for a request to an OpenTelemetry collector.
 pub const OTLP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum response of the collector, in octets. It states how many spans it has refused, and why.
+/// Maximum response of the collector, in octets. The response states how many spans the collector has
+/// refused, and why.
 pub const OTLP_RESPONSE_OCTETS: usize = 64 << 10;
-/// How long a server that ends may take to send its last spans.
+/// How long a server that shuts down may take to send its last spans.
 pub const OTLP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the authority may take to check the names, and then to issue the certificate.
 pub const ACME_VALIDATION_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// Delay before the first retry of a failed order. It doubles with each further one, so that there are five
-/// attempts in the first hour: Let's Encrypt allows five failed validations of a name in an hour.
+/// Delay before the first retry of a failed order. It doubles with each further failure, so that there are
+/// five attempts in the first hour: Let's Encrypt allows five failed validations of a name in an hour.
 pub const ACME_RETRY_MIN: Duration = Duration::from_secs(4 * 60);
-/// Maximum delay: a certificate of six days is renewed two days before it expires.
+/// Maximum delay before a failed order is retried. It must be short, because a six-day certificate is renewed
+/// only two days before it expires.
 pub const ACME_RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 /// Maximum pause that the authority can ask for.
 pub const ACME_PAUSE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -184,7 +191,7 @@ pub const ACME_STORE_RETRY: Duration = Duration::from_secs(5);
 
 // --- Client set-up ---
 
-/// Maximum body of a request for the settings of a mail program, in octets: Outlook sends some hundred.
+/// Maximum body of a request for the settings of a mail program, in octets: Outlook sends a few hundred.
 pub const PUBLIC_REQUEST_OCTETS: usize = 16 * 1024;
 /// Timeout for that body.
 pub const PUBLIC_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -196,7 +203,7 @@ pub const HTTP_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 
 // --- Admin API ---
 
-/// Maximum body of an admin request, in octets: the longest alias and some reserve.
+/// Maximum body of an admin request, in octets: enough for the longest alias, with a margin.
 pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;
 /// Maximum header section of an admin request, in octets.
 pub const ADMIN_HEADER_OCTETS: usize = 16 * 1024;
@@ -212,24 +219,24 @@ pub const ADMIN_PAGE_ITEMS: usize = 100;
 pub const ADMIN_PROGRESS_LINES: usize = 64;
 /// Maximum connections to the admin API.
 pub const ADMIN_CONNECTIONS: usize = 256;
-/// Maximum connections to the admin API from one source: a faulty program leaves some for administrators and
-/// health checks.
+/// Maximum connections to the admin API from one source, so that a faulty program leaves connections for
+/// administrators and health checks.
 pub const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
 /// Maximum response, or line of a streamed response, that the command line reads, in octets.
 pub const ADMIN_ANSWER_OCTETS: usize = 16 * 1024 * 1024;
-/// Maximum line of an import file, in octets: an address, a name, a hash and some reserve.
+/// Maximum line of an import file, in octets: enough for an address, a name and a hash, with a margin.
 pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 /// Maximum file that an import reads as a whole, in octets: aliases, or a JSON array of accounts.
 pub const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 /// Domains or hosts that `sterna doctor` checks at the same time.
 pub const DOCTOR_PARALLEL: usize = 8;
-/// Runs in a row with the same finding that cause an alert.
+/// Number of consecutive runs with the same finding that cause an alert.
 pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
 /// How often each node checks whether the daily run is due, and reads the result for its metrics.
 pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node waits after a failed run before it starts another one.
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Domains or hosts in a page of stored findings. Each may have 100,000 octets.
+/// Domains or hosts in a page of stored findings. The findings of each may take 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
 /// Longest subject, check or note of an accepted finding.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
@@ -243,7 +250,8 @@ pub const IMPORT_PROGRESS_STEP: u64 = 10_000;
 pub const IMPORT_REFUSED_LINES: usize = 1_000;
 /// How long a temporary password is valid.
 pub const TEMPORARY_PASSWORD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
-/// Octets of messages in one request of an import, beside one message of any size.
+/// Maximum octets of messages in one request of an import. The server allows one message of maximum size on
+/// top of this.
 pub const IMPORT_REQUEST_OCTETS: usize = 8 << 20;
 /// Maximum messages in one request of an import.
 pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
@@ -251,13 +259,16 @@ pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
 pub const IMPORT_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for connecting to an IMAP server from which mail is imported, and for its TLS handshake.
 pub const IMPORT_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest silence of such a server within a command: opening a large mailbox takes some of them minutes.
+/// Timeout for a response of that IMAP server within a command. Some servers take minutes to open a large
+/// mailbox.
 pub const IMPORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(180);
-/// Maximum line of its responses, without literals, in octets.
+/// Maximum line in a response of that IMAP server, without literals, in octets.
 pub const IMPORT_RESPONSE_OCTETS: u64 = 1 << 20;
-/// Pause of an import before it tries a server again, either of the two. It doubles each time.
+/// Initial backoff of an import before it retries a request to the source server or to Sterna. It doubles
+/// each time.
 pub const IMPORT_FIRST_BACKOFF: Duration = Duration::from_secs(1);
-/// Longest such pause. After it the import ends, two minutes after the first failure.
+/// Maximum backoff of an import. If the next attempt fails too, the import ends, about two minutes after the
+/// first failure.
 pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
 /// Bodies of one request that are written at the same time: each upload to a bucket takes some 50 ms.
 pub const IMPORT_CONCURRENT_BODIES: usize = 8;
@@ -266,8 +277,8 @@ pub const APPLY_REQUESTS: usize = 8;
 /// Page size that the command line requests.
 pub const CLI_PAGE_ITEMS: usize = 500;
 
-/// Octets that a POP3 session takes from the node's memory budget to send a message: a frame as stored,
-/// decoded and byte-stuffed, at 64 KiB each.
+/// Octets that a POP3 session takes from the node's memory budget to send a message: 64 KiB each for the
+/// stored, the decoded and the byte-stuffed form of a frame.
 pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 
 /// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
@@ -278,16 +289,16 @@ pub const POP3_UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 // --- Backups of hMailServer ---
 
-/// Levels of elements in the XML file. Each level of folders takes two.
+/// Maximum nesting depth of elements in the XML file. Each level of folders takes two levels of elements.
 pub const HMAILSERVER_XML_LEVELS: usize = 256;
 
 // --- Tokens of accounts ---
 
 /// Days for which a token is valid, unless its creator names a number.
 pub const API_TOKEN_DEFAULT_DAYS: u32 = 90;
-/// The longest such time.
+/// Maximum validity of a token, in days.
 pub const API_TOKEN_MAX_DAYS: u32 = 366;
-/// The longest time for which an app password that expires is valid, in days.
+/// Maximum validity of an app password that has an expiry date, in days.
 pub const APP_PASSWORD_MAX_DAYS: u32 = 3660;
 
 // --- Deleted mail ---
@@ -299,11 +310,12 @@ pub const UNDELETED_MESSAGES: usize = 5_000;
 
 // --- JMAP ---
 
-/// Maximum request of a JMAP client, in octets (`maxSizeRequest`). Bodies of drafts are part of it, attachments not.
+/// Maximum request of a JMAP client, in octets (`maxSizeRequest`). Bodies of drafts are part of it, but
+/// attachments are not.
 pub const JMAP_REQUEST_OCTETS: usize = 10 << 20;
 /// Maximum method calls in a request. aerc sends one for each folder.
 pub const JMAP_CALLS: usize = 64;
-/// Requests of an account that run at the same time on a node. More wait.
+/// Requests of an account that run at the same time on a node. Further requests wait.
 pub const JMAP_CONCURRENT_REQUESTS: usize = 8;
 /// Uploads of an account at the same time on a node.
 pub const JMAP_CONCURRENT_UPLOADS: usize = 4;
@@ -319,28 +331,32 @@ pub const JMAP_FILTER_CONDITIONS: usize = 200;
 pub const JMAP_FILTER_TEXTS: usize = 16;
 /// Octets of one text part that `bodyValues` contains at most. Longer ones are marked as truncated.
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
-/// Maximum responses of a request, in octets. Calls that exceed them fail.
+/// Maximum total size of the responses to a request, in octets. Calls that exceed it fail.
 pub const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
-/// How long a request waits for memory from the node's budget, and for others of the same account.
+/// How long a request waits for memory from the node's budget, and for other requests of the same account to
+/// finish.
 pub const JMAP_WAIT: Duration = Duration::from_secs(30);
-/// Time limit for a request, from its header to the start of the response. A search in the text of a large account takes
-/// some of it.
+/// Time limit for a request, from its header to the start of the response. A search in the text of a large
+/// account can take a good part of that time.
 pub const JMAP_REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Messages that are read from the store at the same time for one call.
 pub const JMAP_PARALLEL_READS: usize = 16;
 /// Messages that are added to the list of a mailbox at once.
 pub const JMAP_LIST_STEP: usize = 512;
-/// Memory of a node for the lists of messages by thread and date, in octets: some 100 per message.
+/// Memory of a node for the lists of messages by thread and date, in octets: about 100 per message.
 pub const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
-/// Interval at which an event stream looks for changes that it was not notified of, and whether its account still exists.
+/// Interval at which an event stream looks for changes that it was not notified of, and checks whether its
+/// account still exists.
 pub const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// How long changes are collected before a client hears of them.
+/// How long changes are collected before a client is notified of them.
 pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
-/// Mailboxes of an account that an event stream watches. Changes of others are reported after the check interval.
+/// Mailboxes of an account that an event stream watches. Changes of further mailboxes are reported after the
+/// check interval.
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
 /// Push subscriptions of an account.
 pub const PUSH_SUBSCRIPTIONS: usize = 16;
-/// Push subscriptions that an account can create within an hour. Each causes a request to a URL of its choice.
+/// Push subscriptions that an account can create within an hour. Each causes a request to a URL that the user
+/// chooses.
 pub const PUSH_CREATIONS_PER_HOUR: usize = 30;
 /// How long a push subscription lasts unless the client extends it (RFC 8620 §7.2).
 pub const PUSH_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -354,9 +370,9 @@ pub const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 pub const PUSH_DELAY: Duration = Duration::from_secs(1);
 /// Timeout of a request to a push service.
 pub const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Delay after the first failed push message of a subscription. Each further one doubles it.
+/// Delay after the first failed push message of a subscription. Each further failure doubles it.
 pub const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
-/// The longest such delay.
+/// Maximum delay between retries of a push message.
 pub const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
 /// Requests of a node to push services at the same time.
 pub const PUSH_CONCURRENT_REQUESTS: usize = 128;
@@ -371,7 +387,8 @@ pub const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
 pub const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 /// WebSockets of an account on a node.
 pub const JMAP_SOCKETS: usize = 32;
-/// Maximum message of a client on a WebSocket, in octets. Less than by HTTP: it is received outside the node's budget.
+/// Maximum message of a client on a WebSocket, in octets. This is less than over HTTP, because the buffer
+/// that receives the message is not counted in the node's budget.
 pub const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
 /// Maximum pieces of a file that `Blob/upload` puts together (`maxDataSources`).
 pub const JMAP_DATA_SOURCES: usize = 64;
@@ -392,41 +409,46 @@ pub const DESCRIPTORS_RESERVED: usize = 1_024;
 
 // --- Cleanup ---
 
-/// How often a node looks whether today's upkeep of mailboxes has begun.
+/// How often a node checks whether today's upkeep of mailboxes has begun.
 pub const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
-/// Accounts or domains that it reads at once.
+/// Accounts or domains that the upkeep reads in one batch.
 pub const UPKEEP_BATCH: usize = 100;
 /// Interval of the cleanup. Changes of the directory start it earlier.
 pub const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Deleted accounts processed in one batch.
 pub const CLEANUP_BATCH: usize = 100;
-/// How long a backup region keeps the body of a message that it has handed over: longer than reading it takes.
+/// How long a backup region keeps the body of a message that it has handed over. This is longer than any read
+/// of the body takes.
 pub const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a backup region writes changes of the directory to the files of its replica.
 pub const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval at which a node of a former backup region looks whether all mail that it held is delivered.
+/// Interval at which a node of a former backup region checks whether all mail that it held is delivered.
 pub const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
-/// Part of the time of a promotion that does not depend on the amount of data: shutdown, election, opening of the stores.
+/// The part of a promotion's duration that does not depend on the amount of data: shutdown, election, opening
+/// of the stores.
 pub const PROMOTION_BASE_TIME: Duration = Duration::from_secs(20);
 /// Age of a standby's copies at which a drill reports a problem, as the alerts do.
 pub const STANDBY_COPY_AGE_ALARM: Duration = Duration::from_secs(300);
 /// Interval at which a standby compares its copy of the metadata with the primary region.
 pub const STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Age of held mail at which a backup region warns: longer than a restart of the primary one.
+/// Age of held mail at which a backup region warns: longer than a restart of the primary region takes.
 pub const HELD_ALARM_AGE: Duration = Duration::from_secs(60 * 60);
 /// Interval at which a backup region counts the mail that it holds.
 pub const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
-/// Queued messages that are read at once to select some of them.
+/// Queued messages that are read in one batch to apply a filter to them.
 pub const ADMIN_QUEUE_BATCH: usize = 1000;
-/// Such batches for one page of a list. A page without a selected message may follow.
+/// Maximum batches of queued messages that are read for one page of a list. A page can therefore be empty
+/// although more pages follow.
 pub const ADMIN_QUEUE_BATCHES: usize = 20;
-/// Longest name with which a personal alias begins, in octets. With its random part it fits into a local part.
+/// Maximum length of the name at the start of a personal alias, in octets. Together with the random part, it
+/// must fit into a local part.
 pub const PERSONAL_ALIAS_NAME_OCTETS: usize = 32;
 /// Longest life of a personal alias that expires, in days.
 pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
-/// Records of the directory that are read for one page of a search. A page without a match may follow.
+/// Maximum records of the directory that are read for one page of a search. A page can therefore be empty
+/// although more pages follow.
 pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
-/// Accounts with their storage use read at the same time.
+/// Accounts for which the storage use is read at the same time.
 pub const ADMIN_USAGE_PARALLEL: usize = 32;
 /// Selected messages that are changed at the same time.
 pub const ADMIN_QUEUE_PARALLEL: usize = 32;
@@ -434,7 +456,8 @@ pub const ADMIN_QUEUE_PARALLEL: usize = 32;
 pub const ADMIN_TRACE_ITEMS: usize = 1000;
 /// Longest value in the audit log, in octets. Longer ones are shortened.
 pub const AUDIT_VALUE_OCTETS: usize = 1_000;
-/// Maximum fields of a change in the audit log, and objects: an entry fits into one stored value.
+/// Maximum fields, and maximum objects, in one entry of the audit log, so that the entry fits into one stored
+/// value.
 pub const AUDIT_VALUES: usize = 30;
 /// Interval for removing expired results of operations, and old entries of the message trace.
 pub const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -456,14 +479,14 @@ pub const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 // --- Cluster ---
 
 /// Maximum calls in flight per node and channel, including those on the watch channel that wait for a change.
-/// Each is a stream of some KiB. Further calls wait in order. A server rejects a caller that sends twice as
-/// many octets.
+/// Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects a caller
+/// that sends more than twice this number of calls, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
 pub const CALLS_IN_FLIGHT: usize = 4096;
-/// Maximum octets of their requests: two calls of maximum size.
+/// Maximum total size of the requests in flight, in octets: two calls of maximum size.
 pub const CALLS_IN_FLIGHT_OCTETS: usize = 64 << 20;
 /// Maximum calls queued behind those in flight. Beyond it a call fails at once, as not sent.
 pub const CALLS_WAITING: usize = 16 * 1024;
-/// Maximum octets of their requests.
+/// Maximum total size of the queued requests, in octets.
 pub const CALLS_WAITING_OCTETS: usize = 128 << 20;
 /// HTTP/2 stream window in octets: enough for a fast link across a continent.
 pub const CALL_WINDOW_OCTETS: u32 = 4 << 20;
@@ -478,7 +501,8 @@ pub const HELLO_OCTETS: usize = 4 * 1024;
 pub const REFUSAL_CHARACTERS: usize = 500;
 /// Timeout for connecting to another node, handshake included.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a starting node waits for other nodes, one of which may have removed it.
+/// How long a starting node tries to connect to the other nodes, to learn whether it was removed from the
+/// cluster.
 pub const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// Initial backoff after a failed connection. It doubles with each failure.
 pub const CONNECT_BACKOFF_MIN: Duration = Duration::from_millis(50);
@@ -490,7 +514,7 @@ pub const ADDRESSES_TRIED: usize = 8;
 pub const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// Interval of HTTP/2 pings between nodes.
 pub const PING_INTERVAL: Duration = Duration::from_secs(2);
-/// Timeout for the response to a ping: longer than a full socket buffer needs on a slow link.
+/// Timeout for the response to a ping: longer than a full socket buffer takes to drain on a slow link.
 pub const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a TLS handshake on the cluster port.
 pub const CLUSTER_HANDSHAKE: Duration = Duration::from_secs(10);
@@ -514,12 +538,15 @@ pub const FORMATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a node without a cluster asks again. Nodes start at about the same time, and their names may
 /// appear in DNS only after that.
 pub const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node waits for a cluster before the reason becomes a warning, which is then repeated.
+/// How long a node waits for a cluster before it logs the reason as a warning, and the interval at which it
+/// repeats that warning.
 pub const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a question of another node may still take when a new node of a cluster starts its own server.
+/// How long requests of other nodes may take to finish when the formation server closes, before the node's
+/// own server takes over the port.
 pub const FORMATION_GRACE: Duration = Duration::from_millis(500);
-/// How long two runs of a node must have been connecting until they count as two nodes. Longer than the connection of a
-/// stopped node stays open: [`PING_INTERVAL`] and [`PING_TIMEOUT`].
+/// How long two processes with the same node identity must both keep connecting before they count as
+/// duplicates. This is longer than the connection of a stopped node stays open, which is [`PING_INTERVAL`]
+/// plus [`PING_TIMEOUT`].
 pub const DUPLICATE_GRACE: Duration = Duration::from_secs(10);
 /// How long a duplicate node identity is reported after it was last seen, and how often it is logged.
 pub const DUPLICATE_WARNING_TTL: Duration = Duration::from_secs(90);
@@ -548,42 +575,45 @@ pub const CERTIFICATE_SKEW: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often a node checks whether its certificate is due for renewal, or not valid yet because the clock was
 /// changed.
 pub const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// Retry interval after a failed renewal; 30 days remain for it.
+/// Retry interval after a failed renewal. Renewal begins 30 days before the certificate expires.
 pub const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// How often a node reads the node list without a notification of a change.
+/// How often a node reads the node list even if it was not notified of a change.
 pub const ROSTER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry interval after a failed read of the node list.
 pub const ROSTER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node raises the generation of its data, with two requests to the bucket. A copy of a running
-/// node is recognized once this time has passed, or the node was stopped.
+/// node's data folder is recognized as old once this time has passed, or once the node has stopped.
 pub const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
-/// Retry interval while a started node could not compare its data with the bucket yet.
+/// Retry interval while a node that has started has not yet managed to compare its generation with the one in
+/// the bucket.
 pub const GENERATION_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for the bucket to save the generation of its data.
 pub const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
-/// By how much `sterna cluster recover` raises the generation of lost nodes: more than interrupted starts do.
+/// By how much `sterna cluster recover` raises the generation of lost nodes. This is more than interrupted
+/// starts of a node can raise it.
 pub const SKIPPED_GENERATIONS: u64 = 1 << 32;
 /// How often a node checks whether commits are answered, and whether its Raft groups can be read.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without an answered commit after which the node is not ready: longer than the election of a leader,
 /// and than [`COMMIT_PROBE_DELAY`].
 pub const COMMIT_ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
-/// Time without an answered commit after which the node makes one itself. Longer than the interval of the
-/// queue's heartbeats, so that a node that works makes none.
+/// Time without an answered commit after which the node makes a probe commit. Longer than the interval of the
+/// queue's heartbeats, so that a healthy node needs no probes.
 pub const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
-/// How long such a commit may take before the next one is tried. Longer than [`COMMIT_TIMEOUT`] of the storage
-/// layer, whose next commit then goes to another voter.
+/// Timeout for a probe commit, after which the next probe is tried. It is longer than [`COMMIT_TIMEOUT`] of
+/// the storage layer, so that the next probe goes to another voter.
 ///
 /// [`COMMIT_TIMEOUT`]: sterna_storage::limits::COMMIT_TIMEOUT
 pub const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Time without a successful commit after which port 25 closes. Until then senders get `451`, and most come
 /// back later to the same server.
 pub const MX_SILENCE: Duration = Duration::from_secs(30);
-/// Timeout for reading a Raft group in that check; after it the node is not ready.
+/// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
 pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for reading from a Raft group while this node shuts down.
 pub const LOST_QUORUM_INTERVAL: Duration = Duration::from_secs(1);
-/// Failed reads after which the quorum counts as lost: electing a leader takes less time.
+/// Failed reads after which the quorum counts as lost. Together they take longer than the election of a
+/// leader.
 pub const LOST_QUORUM_CHECKS: usize = 3;
 /// How often a starting node checks whether a Raft group is available.
 pub const GROUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -594,8 +624,8 @@ pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node waits to apply a change before it answers that it has not: less than
 /// [`PROPAGATION_TIMEOUT`], so that the answer arrives in time.
 pub const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Maximum requests of other nodes that wait for a change at the same time: some hundred octets each. Beyond
-/// it a node answers at once, without waiting for the change.
+/// Maximum requests of other nodes that wait for a change at the same time: each takes a few hundred octets.
+/// Beyond this limit a node answers at once, without waiting for the change.
 pub const PROPAGATION_POLLS: usize = 4096;
 /// Maximum nodes that can join with one token.
 pub const TOKEN_USES: u32 = 100;
@@ -604,11 +634,12 @@ pub const TOKEN_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// How long an offline command waits for a Raft group with a single voter: an election, and replaying its
 /// log.
 pub const OFFLINE_GROUP_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a migration listens for heartbeats of servers that still run: three of their intervals.
+/// How long a migration listens for heartbeats of servers that still run: three heartbeat intervals.
 pub const MIGRATION_HEARTBEAT_WAIT: Duration = Duration::from_secs(15);
 /// Messages that `sterna bodies recover` reads at once.
 pub const RECOVERY_READS: usize = 16;
-/// Addresses that it counts for each account, to find the account's own.
+/// Maximum distinct addresses that `sterna bodies recover` counts in the mail of each account, to find the
+/// account's own address.
 pub const RECOVERY_ADDRESSES: usize = 100;
 /// Interval of progress lines of a migration when the output is not a terminal.
 pub const MIGRATION_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);

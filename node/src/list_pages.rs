@@ -16,7 +16,7 @@ use crate::config::Config;
 /// Path of the pages; below it are the address of a list and the token of a member.
 const PATH: &str = "/lists";
 
-/// Returns the beginning of the links in mail; `None` if this installation serves no HTTPS.
+/// Returns the base URL of the unsubscribe links in mail; `None` if this installation serves no HTTPS.
 pub(crate) fn url(config: &Config) -> Option<String> {
     let host = config.public.mail_servers(&config.public_names()).host_name;
     (!config.public.https.is_empty()).then(|| format!("https://{host}{PATH}"))
@@ -27,7 +27,8 @@ pub(crate) fn routes(directory: Directory) -> Router {
     Router::new().route(&format!("{PATH}/{{list}}/{{token}}"), get(ask).post(leave)).with_state(directory)
 }
 
-/// Asks whether to leave: programs that look at links in mail must not remove anyone.
+/// Asks the member to confirm. A GET must not remove anyone, because some programs fetch the links in mail
+/// automatically.
 async fn ask(State(directory): State<Directory>, Path(member): Path<(String, String)>) -> Response {
     match find(&directory, &member).await {
         Ok(Some((list, address))) => page(

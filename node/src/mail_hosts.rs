@@ -8,7 +8,7 @@ use sterna_storage::{Error, Result};
 
 use crate::cluster::ClusterNode;
 
-/// Knows the names that this node and the node list state.
+/// Provides the host names from this node's configuration and from the node list.
 #[derive(Clone)]
 pub struct MailHostSource {
     /// Names of this installation, at least one.
@@ -27,7 +27,7 @@ pub struct MailHosts {
 }
 
 impl MailHostSource {
-    /// Returns all names. `Invalid` if no node of the primary region states one.
+    /// Returns all names. Fails with `Invalid` if no node of the primary region has a name.
     pub async fn hosts(&self) -> Result<MailHosts> {
         let own = self.public_names.clone();
         let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.site().region.is_some()) else {

@@ -13,7 +13,7 @@ use sterna_storage::types::{DomainName, OperationId};
 use crate::client_setup::requested_host;
 use crate::mail_hosts::{MailHostSource, MailHosts};
 
-/// What the policies are made of.
+/// The data from which the policies are built.
 #[derive(Clone)]
 pub struct PolicySource {
     /// The domains.
@@ -48,7 +48,8 @@ async fn policy(State(source): State<PolicySource>, headers: HeaderMap) -> Respo
     }
 }
 
-/// Returns the text of the policy. While it is tested others keep it for a day, then for two weeks.
+/// Returns the text of the policy. Other servers cache it for a day in mode `testing`, and for two weeks in
+/// mode `enforce`.
 pub fn text(mode: StsMode, hosts: &MailHosts) -> String {
     let (mode, max_age) = match mode {
         StsMode::Testing => ("testing", 86_400),

@@ -1,5 +1,5 @@
-//! Lets a handler continue a connection with another protocol. That runs in the task of the connection, so that the limits of
-//! the listener and its shutdown still apply.
+//! Lets a handler continue a connection with another protocol. That protocol runs in the connection's task,
+//! so the listener's limits and shutdown still apply to it.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 
-/// What follows HTTP on a connection. Each request has a clone as an extension.
+/// Holds the future that takes over a connection after HTTP. Each request carries a clone as an extension.
 #[derive(Clone, Default)]
 pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
 
@@ -30,7 +30,7 @@ impl Upgrade {
         }));
     }
 
-    /// Runs what a handler has left, if anything.
+    /// Runs the future that a handler has registered with `serve_with`, if there is one.
     pub(super) async fn run(self) {
         let next = self.0.lock().take();
         if let Some(next) = next {

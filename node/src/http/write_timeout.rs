@@ -13,7 +13,7 @@ use crate::limits::HTTP_WRITE_TIMEOUT;
 /// A stream whose writes fail after they have made no progress for [`HTTP_WRITE_TIMEOUT`].
 pub(super) struct WriteTimeout<S> {
     stream: S,
-    /// When a write that waits fails.
+    /// The time at which a blocked write fails.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 

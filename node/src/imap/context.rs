@@ -31,7 +31,8 @@ pub struct ImapContext {
     pub drain: Drain,
     /// IMAP settings.
     pub config: ImapConfig,
-    /// Hears of messages that people move to and from Junk, if filters learn from it.
+    /// Is notified of messages that users move to and from Junk; `None` unless spam filters learn from these
+    /// moves.
     pub teacher: Option<Teacher>,
     /// Which messages were not reported to any IMAP4rev1 session yet.
     pub recent: RecentMarks,

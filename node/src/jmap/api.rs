@@ -19,7 +19,7 @@ use crate::limits;
 /// Why a whole request is rejected (RFC 8620 §3.6.1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RequestError {
-    /// Without the beginning that all have.
+    /// The error type, without the URN prefix that all types share.
     pub(super) kind: &'static str,
     pub(super) detail: String,
     /// The exceeded limit.
@@ -95,7 +95,7 @@ pub(super) async fn answer(
         let called = async {
             let arguments = Value::Object(resolve(arguments, &responses)?);
             let found = Box::pin(dispatch::call(&mut request, &name, arguments)).await?;
-            // Lists of identifiers count here, Emails were counted when they were read.
+            // Only lists of identifiers are counted here. Emails were counted when they were read.
             request.memory.add(found.iter().map(|(_, response)| list_octets(response)).sum()).await?;
             Ok::<_, MethodError>(found)
         };

@@ -74,7 +74,7 @@ pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
     Ok(response)
 }
 
-/// Sorts the objects so that each follows those that it refers to (RFC 8620 §5.3).
+/// Sorts the objects so that each one comes after the objects that it refers to (RFC 8620 §5.3).
 fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
     let mut sorted = Vec::with_capacity(left.len());
     // A depth-first search. An entry with a value is an object that waits until its sources are sorted.
@@ -239,7 +239,8 @@ struct LookupArguments {
     ids: Vec<String>,
 }
 
-/// A file belongs to one Email at most: an attachment has another identifier in each message.
+/// Runs `Blob/lookup`. A file belongs to at most one Email, because an attachment has a different identifier
+/// in each message.
 pub(super) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
     let LookupArguments { type_names, ids } = arguments(given)?;
     if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {

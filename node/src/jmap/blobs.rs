@@ -37,7 +37,7 @@ pub(super) struct BlobId {
     parts: Vec<usize>,
 }
 
-/// What a file is, or is part of.
+/// The message or upload that is the file, or contains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlobSource {
     Message(EmailId),
@@ -164,7 +164,7 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
-    /// Finds the message that a file is, or is part of.
+    /// Finds the stored message that is the file, or contains it.
     pub(super) async fn record(&self, id: &BlobId) -> Result<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
@@ -181,7 +181,7 @@ impl BlobReader<'_> {
         }
     }
 
-    /// Reads a file into memory from the node's budget.
+    /// Reads a file into memory, which is reserved from the node's budget.
     pub(super) async fn load(&self, blob: Blob) -> MethodResult<(Bytes, Reservation)> {
         let (reader, range, mut decoder) = match blob {
             Blob::Loaded { octets, held } => return Ok((octets, held)),

@@ -18,7 +18,7 @@ pub(super) struct BodyLists {
     pub(super) attachments: Vec<usize>,
 }
 
-/// The multipart around some parts.
+/// The multipart that encloses some parts.
 #[derive(Clone, Copy)]
 struct Surroundings<'s> {
     subtype: &'s str,
@@ -83,7 +83,7 @@ impl BodyLists {
             }
         }
         if subtype == "alternative" && to_text && to_html {
-            // Only one of the forms exists: it serves for both.
+            // The message has only one of the two forms, so that form is used for both text and HTML.
             let (text, html) = (self.text[before.0..].to_vec(), self.html[before.1..].to_vec());
             match (text.is_empty(), html.is_empty()) {
                 (true, false) => self.text.extend(html),
@@ -124,8 +124,8 @@ fn named(parameters: &[Parameter<'_>], name: &str) -> Option<String> {
     extended.or_else(plain).filter(|name| !name.is_empty())
 }
 
-/// Returns the size of a part's content. That of base64 is computed from its length, so it may be two octets too much;
-/// quoted-printable counts as it is.
+/// Returns the size of a part's content. For base64 it is computed from the encoded length, so it may be two
+/// octets too large. For quoted-printable it is the encoded size.
 fn content_octets(part: &Part<'_>) -> u64 {
     match part.encoding {
         Encoding::Base64 => part.octets().saturating_sub(2 * part.lines) / 4 * 3,
@@ -183,7 +183,7 @@ impl PartWriter<'_> {
         parts.iter().map(|index| self.part(*index, false)).collect()
     }
 
-    /// Writes a part, with those in it if `is_tree`.
+    /// Writes a part, including its subparts if `is_tree` is set.
     pub(super) fn part(&self, index: usize, is_tree: bool) -> Value {
         let part = &self.structure.parts()[index];
         let is_multipart = part.kind == Kind::Multipart;

@@ -18,10 +18,10 @@ const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 /// Capabilities that clients can name in `using`.
 pub(super) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
 
-/// Longest name of a mailbox, in octets. One at a lower level can be shorter.
+/// Longest name of a mailbox, in octets. The limit can be lower for a mailbox deeper in the hierarchy.
 const MAILBOX_NAME_OCTETS: usize = 255;
 
-/// Returns the capabilities of the server. `base` is the beginning of its addresses.
+/// Returns the capabilities of the server. `base` is its base URL.
 pub(super) fn server(message_octets: u64, base: &str) -> Value {
     json!({
         CORE: {
@@ -51,7 +51,7 @@ pub(super) fn account(message_octets: u64) -> Value {
             "maxMailboxesPerEmail": null,
             "maxMailboxDepth": MAILBOX_NAME_LEVELS,
             "maxSizeMailboxName": MAILBOX_NAME_OCTETS,
-            // Base64 makes them longer.
+            // Base64 makes attachments a third longer.
             "maxSizeAttachmentsPerEmail": message_octets / 4 * 3,
             "emailQuerySortOptions": SORT_OPTIONS,
             "mayCreateTopLevelMailbox": true,
@@ -68,9 +68,9 @@ pub(super) fn account(message_octets: u64) -> Value {
     })
 }
 
-/// Returns the account that a client uses first for each capability.
+/// Returns the primary account for each capability (`primaryAccounts`).
 pub(super) fn primary_accounts(account: &str) -> Value {
-    // These have no accounts of their own.
+    // `CORE` and `WEBSOCKET` do not apply to accounts.
     ALL.iter()
         .filter(|name| ![CORE, WEBSOCKET].contains(name))
         .map(|name| ((*name).to_owned(), account.into()))

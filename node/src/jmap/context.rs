@@ -16,7 +16,7 @@ use crate::web_push::PushClient;
 
 /// State shared by all requests.
 pub struct JmapContext {
-    /// Mailboxes and messages, with what IMAP does about them.
+    /// The state of IMAP, which gives access to mailboxes and messages.
     pub(super) mail: Arc<ImapContext>,
     /// Sends messages.
     pub(super) submission: Arc<Submission>,
@@ -34,7 +34,7 @@ pub struct JmapContext {
 }
 
 impl JmapContext {
-    /// Creates the state over that of IMAP and submission.
+    /// Creates the state on top of the state of IMAP and submission.
     pub fn new(
         mail: Arc<ImapContext>,
         submission: Arc<Submission>,
@@ -98,7 +98,7 @@ impl AccountPermits {
 
     async fn acquire(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
         let semaphore = self.of(account);
-        // The permit keeps the semaphore.
+        // The permit keeps the semaphore alive.
         match tokio::time::timeout(limits::JMAP_WAIT, semaphore.acquire_owned()).await {
             Ok(Ok(permit)) => Ok(permit),
             _ => Err(MethodError::described("serverUnavailable", "too many requests at the same time")),

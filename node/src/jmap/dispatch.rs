@@ -9,7 +9,8 @@ use super::{
     mailbox_set, push_subscription, quota, snippet, submission, vacation,
 };
 
-/// Runs a method. Returns its responses with their names: one, or two if it has called another one.
+/// Runs a method. Returns its responses with their names: one response, or two if the method implicitly
+/// called another method.
 pub(super) async fn call(
     request: &mut Request<'_>,
     name: &str,

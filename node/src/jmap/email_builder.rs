@@ -32,7 +32,7 @@ const FIELDS: [(&str, &str, Form); 11] = [
     ("subject", "Subject", Form::Text),
 ];
 
-/// Levels of parts within parts.
+/// Maximum nesting depth of body parts.
 const PART_LEVELS: usize = 20;
 
 type HeaderFields = Vec<(String, HeaderType<'static>)>;
@@ -259,13 +259,14 @@ fn clean(text: &str) -> String {
     text.chars().filter(|character| !character.is_control()).collect()
 }
 
-/// Reads properties of the form `header:NAME:asFORM`. There must be no others.
+/// Reads properties of the form `header:NAME:asFORM`. Any other property is an error.
 fn header_fields(properties: Map<String, Value>, is_part: bool) -> Result<HeaderFields, SetError> {
     let mut fields = HeaderFields::new();
     for (property, value) in properties.into_iter().filter(|(_, value)| !value.is_null()) {
         let header = HeaderProperty::parse(&property).ok().flatten().ok_or_else(|| invalid(&property))?;
         let field = header.field.to_ascii_lowercase();
-        // What describes the content follows from the other properties.
+        // Fields that describe the content are generated from other properties, so the client cannot set
+        // them.
         let is_reserved = match field.strip_prefix("content-") {
             Some(rest) => !is_part || ["type", "transfer-encoding", "disposition"].contains(&rest),
             None => field == "mime-version",
@@ -326,7 +327,8 @@ fn header_value(form: Form, value: &Value) -> Option<HeaderType<'static>> {
 fn addresses(value: &Value) -> Option<Vec<Address<'static>>> {
     let address = |one: &Value| {
         let email = clean(one["email"].as_str()?);
-        // Drafts may have incomplete addresses, but none that changes what comes after it.
+        // Drafts may have incomplete addresses, but an address must not contain characters that change how
+        // the rest of the field is parsed.
         let is_plain = !email.contains(['<', '>', ',', ';']) || email.starts_with('"');
         let name = one["name"].as_str().map(clean).filter(|name| !name.is_empty());
         is_plain.then(|| Address::new_address(name, email.trim().to_owned()))

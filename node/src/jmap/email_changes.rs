@@ -30,7 +30,7 @@ struct Arguments {
 pub(super) struct EmailChanges {
     pub(super) created: Vec<EmailId>,
     pub(super) updated: Vec<EmailId>,
-    /// With a place where the store retains each.
+    /// Destroyed Emails, each with a mailbox and UID under which the store still retains it.
     pub(super) destroyed: Vec<(EmailId, MailboxId, Uid)>,
     pub(super) state: EmailState,
     /// Whether there are more changes after `state`.
@@ -45,7 +45,8 @@ struct ChangedMessage {
     is_known: bool,
 }
 
-/// Returns the Email of a changed message; `None` if it came and went unseen.
+/// Returns the Email of a changed message; `None` if the message was added and purged without the client ever
+/// knowing it.
 async fn identify(
     store: &MailStore,
     account: AccountId,
@@ -58,7 +59,7 @@ async fn identify(
     match read.await {
         Ok(id) => Ok(Some((id, message))),
         Err(Error::NotFound(_)) if !message.is_known => Ok(None),
-        // Expunged for so long that it was purged.
+        // The message was expunged so long ago that it has been purged.
         Err(Error::NotFound(_)) => Err(cannot()),
         Err(error) => Err(error.into()),
     }
@@ -69,8 +70,8 @@ fn cannot() -> MethodError {
 }
 
 impl EmailChanges {
-    /// Returns what has changed since a state, at most `most` changes. Some Emails may be reported though only the client
-    /// itself, or nothing, has changed them.
+    /// Returns what has changed since a state, at most `most` changes. The result may include Emails that are
+    /// unchanged, or that only the client itself has changed.
     pub(super) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
         let since = EmailState::decode(since).ok_or_else(cannot)?;
         let folders = request.folders().await?;
@@ -102,7 +103,7 @@ impl EmailChanges {
                 changes.destroyed.push((id, mailbox, uid));
                 continue;
             };
-            // A copy that the client knows can be in another mailbox.
+            // The client may know the Email from a copy in another mailbox.
             let was_there = |copy: &super::emails::MessageCopy| {
                 let known =
                     folders.of(copy.mailbox).and_then(|folder| since.mailbox(folder.mailbox.uid_validity));
@@ -167,7 +168,8 @@ impl EmailChanges {
                 }
             }
             match last.filter(|_| self.has_more) {
-                // The rest of this mailbox comes with the next call, which begins with the last commit again.
+                // The next call reports the rest of this mailbox. It starts again at the last commit, which
+                // may have been reported only in part.
                 Some((modseq, uid)) => {
                     let old = KnownMailbox { modseq: modseq - 1, ..old };
                     self.state.mailboxes.push(old);
@@ -211,7 +213,8 @@ pub(super) async fn email(request: &mut Request<'_>, given: Value) -> MethodResu
 pub(super) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { since_state, max_changes } = arguments(given)?;
     let changes = EmailChanges::read(request, &since_state, most(max_changes)?).await?;
-    // Threads that have changed, with whether they have Emails that the client knows, and any at all.
+    // For each changed Thread: whether it has Emails that the client knows, and whether it has any Emails at
+    // all.
     let mut threads: BTreeMap<ThreadId, (bool, bool)> = BTreeMap::new();
     for (id, mailbox, uid) in &changes.destroyed {
         let thread = thread_of(request, *id, *mailbox, *uid).await?;

@@ -1,5 +1,5 @@
-//! Filters of `Email/query` (RFC 8621 §4.4.1). What the lists of messages decide is decided first; the texts of the others
-//! are searched as in IMAP.
+//! Filters of `Email/query` (RFC 8621 §4.4.1). A filter is first evaluated on the cached message lists. Only
+//! the messages that remain undecided are searched for text, as in IMAP.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -31,17 +31,17 @@ enum Condition {
     Any(Vec<Condition>),
     None(Vec<Condition>),
     InMailbox(Option<MailboxId>),
-    /// In a mailbox besides these.
+    /// The Email is in a mailbox other than these.
     InOther(Vec<MailboxId>),
-    /// In milliseconds.
+    /// The Email was received before this time, in milliseconds.
     Before(i64),
     Since(i64),
-    /// In octets.
+    /// The Email has at least this size, in octets.
     AtLeast(u64),
     Below(u64),
     Has(Flag),
     HasAttachment(bool),
-    /// In how many Emails of the Thread the keyword must be.
+    /// All, some or none of the Emails in the Thread have the keyword.
     InThread(Quantity, Flag),
     /// Index into [`Filter::texts`].
     Text(usize),
@@ -71,7 +71,7 @@ impl Filter {
         Ok(compiled)
     }
 
-    /// The depth is limited by the JSON parser.
+    /// Compiles a filter recursively. The JSON parser limits the depth.
     fn compile(&mut self, filter: &Value, folders: &Folders) -> MethodResult<Condition> {
         let Value::Object(filter) = filter else { return Err(unsupported("a condition is no object")) };
         self.conditions += 1;
@@ -151,14 +151,15 @@ impl Filter {
         &self.texts
     }
 
-    /// Returns the only mailbox whose Emails can match, unless other mailboxes matter too.
+    /// Returns the mailbox to which the filter restricts the results; `None` if there is none, or if a
+    /// condition depends on other mailboxes.
     pub(super) fn only_mailbox(&self) -> Option<MailboxId> {
         let is_local = |condition: &Condition| {
             !condition.any(&|one| {
                 matches!(one, Condition::InThread(..) | Condition::InOther(_) | Condition::InMailbox(_))
             })
         };
-        // A filter is an `All` of its properties, which may be within another one.
+        // A filter compiles to an `All` of its properties, and that may be nested in another `All`.
         let mut all = vec![&self.condition];
         let mut mailbox = None;
         while let Some(condition) = all.pop() {
@@ -172,7 +173,7 @@ impl Filter {
         mailbox
     }
 
-    /// Returns whether a condition is about other Emails of the Thread.
+    /// Returns whether a condition depends on other Emails of the Thread.
     pub(super) fn needs_threads(&self) -> bool {
         self.condition.any(&|one| matches!(one, Condition::InThread(..)))
     }
@@ -288,7 +289,7 @@ impl Condition {
         }
     }
 
-    /// Returns whether it, or a condition in it, satisfies `wanted`.
+    /// Returns whether this condition, or one nested in it, satisfies `wanted`.
     fn any(&self, wanted: &dyn Fn(&Self) -> bool) -> bool {
         let inner = match self {
             Self::All(list) | Self::Any(list) | Self::None(list) => &list[..],
@@ -299,7 +300,7 @@ impl Condition {
 }
 
 impl Quantity {
-    /// Returns whether as many of these have the flag.
+    /// Returns whether all, some or none of `flags` contain `flag`, as this quantity requires.
     pub(super) fn holds<'f>(self, mut flags: impl Iterator<Item = &'f Arc<Flags>>, flag: &Flag) -> bool {
         match self {
             Self::All => flags.all(|flags| flag.is_in(flags)),
@@ -321,7 +322,7 @@ fn words(text: &str) -> Vec<String> {
                 words.push(std::mem::take(&mut word));
                 quote = None;
             }
-            // An apostrophe within a word starts no phrase, and neither does one without an end.
+            // An apostrophe within a word does not start a phrase. Neither does a quote that is never closed.
             ('"' | '\'', None) if word.is_empty() && characters.clone().any(|end| end == character) => {
                 quote = Some(character);
             }

@@ -90,7 +90,7 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
         None => last_received(&octets).unwrap_or_else(Timestamp::now),
     };
     let (message, is_changed) = repaired(octets);
-    // The octets of an upload are those of the message, so only another reference is needed.
+    // If the message is an unchanged upload, its body is stored already and only needs another reference.
     let is_upload = matches!(id.source, BlobSource::Upload(..)) && id.is_whole() && !is_changed;
     let stored = is_upload.then_some(BodyRef { id: record.body, size: record.size_octets });
     if stored.is_some() {

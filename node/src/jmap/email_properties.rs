@@ -76,11 +76,12 @@ struct ValueOptions {
 }
 
 impl EmailProperties {
-    /// `with_metadata`: whether the metadata are among the usual properties.
+    /// Parses the requested properties. `with_metadata` says whether the default properties include the
+    /// metadata.
     pub(super) fn new(arguments: PropertyArguments, with_metadata: bool) -> MethodResult<Self> {
         let usual = || {
             let metadata = METADATA.iter().filter(|_| with_metadata);
-            // The last two must be requested.
+            // The last two properties of `CONTENT` are returned only on request.
             metadata.chain(&CONTENT[..17]).map(|name| (*name).to_owned()).collect()
         };
         let (mut metadata, mut content, mut headers) = (Vec::new(), Vec::new(), Vec::new());
@@ -217,7 +218,7 @@ impl MessageView<'_> {
                 "attachments" => writer.list(&lists.attachments),
                 "bodyStructure" => writer.part(0, true),
                 "headers" => header_forms::all(&header),
-                // The only other one.
+                // The only remaining property is `bodyValues`.
                 _ => {
                     let ValueOptions { text, html, all, .. } = properties.values;
                     let mut parts: Vec<usize> = Vec::new();
@@ -239,19 +240,19 @@ impl MessageView<'_> {
         Ok(())
     }
 
-    /// Returns the identifiers of References. The summary has those of In-Reply-To if that field is missing, which is what
-    /// a reply needs too (RFC 5322 §3.6.4).
+    /// Returns the identifiers of References. If References is missing, the summary has the identifiers of
+    /// In-Reply-To instead, which are also what a reply needs (RFC 5322 §3.6.4).
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();
         if ids.is_empty() { Value::Null } else { ids.into() }
     }
 
-    /// Returns the text of these parts, as far as they are text.
+    /// Returns the text of those `parts` that are text parts.
     async fn values(&self, parts: &[usize], max_octets: u64) -> MethodResult {
         let mut values = Map::new();
         let all = self.summary.structure.parts();
-        // Parts of attached messages are not among those of this one.
+        // The parts of an attached message do not count as parts of this message.
         let mut attached_until = 0;
         for (index, part) in all.iter().enumerate() {
             if index < attached_until {
@@ -283,7 +284,7 @@ impl MessageView<'_> {
     }
 }
 
-/// Shortens a text to `max_octets`, if that is not 0; HTML not within a tag.
+/// Truncates a text to `max_octets`; 0 means no limit. HTML is never cut within a tag.
 fn truncated(mut text: String, max_octets: u64, is_html: bool) -> String {
     let max = usize::try_from(max_octets).unwrap_or(usize::MAX);
     if max == 0 || text.len() <= max {

@@ -1,7 +1,8 @@
 //! `Email/query` and `Email/queryChanges` (RFC 8621 §4.4, §4.5).
 //!
-//! A query works on rows in memory ([`super::email_rows`]): of one mailbox if the filter names it, else of the whole
-//! account. Texts are searched only in the messages that no other condition decides.
+//! A query works on rows in memory ([`super::email_rows`]). These are the rows of one mailbox if the filter
+//! names it, otherwise those of the whole account. Texts are searched only in the messages that no other
+//! condition decides.
 
 use std::collections::HashSet;
 
@@ -44,7 +45,8 @@ struct Results {
 
 impl QueryArguments {
     async fn run(&self, request: &Request<'_>) -> MethodResult<Results> {
-        // Read before the messages: a later change is then reported again.
+        // The state is read before the messages, so a change in between is reported again instead of being
+        // missed.
         let folders = request.folders().await?;
         let state = EmailState::of(&folders);
         let filter = Filter::new(self.filter.as_ref(), &folders)?;
@@ -79,8 +81,9 @@ struct ChangesArguments {
     query: QueryArguments,
 }
 
-/// Removes every changed Email, and adds those that match now. With collapsed Threads, any Email of a changed Thread can
-/// have been or become the one that is shown.
+/// Runs `Email/queryChanges`: reports every changed Email as removed, and as added if it matches now. If
+/// Threads are collapsed, this applies to all Emails of a changed Thread, because any of them may have
+/// represented the Thread before or may represent it now.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, limits::JMAP_OBJECTS_IN_GET).await?;

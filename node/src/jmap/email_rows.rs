@@ -1,4 +1,5 @@
-//! The Emails of an account, or of one mailbox, as rows for queries: some 150 octets each, from the node's memory budget.
+//! The Emails of an account, or of one mailbox, as rows for queries. Each row takes about 150 octets from the
+//! node's memory budget.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ pub(super) struct Row {
     pub(super) flags: Arc<Flags>,
     /// One of its copies: position of the mailbox in [`EmailRows::mailboxes`], and UID.
     pub(super) copy: (usize, Uid),
-    /// The others.
+    /// Its other copies.
     pub(super) more_copies: Vec<(usize, Uid)>,
 }
 

@@ -77,7 +77,7 @@ fn invalid_keywords(property: &str) -> SetError {
     SetError::invalid([property], "a keyword is not valid")
 }
 
-/// What an Email becomes.
+/// The keywords and mailboxes that an Email is to have after an update.
 struct Target {
     flags: Flags,
     mailboxes: BTreeSet<MailboxId>,
@@ -147,9 +147,9 @@ impl Group {
 /// Changes to be made, grouped by what they have in common.
 #[derive(Default)]
 struct Changes {
-    /// By mailbox, whether the flags are added, and the flags.
+    /// Flag changes, keyed by the mailbox, whether the flags are added or removed, and the flags.
     flags: BTreeMap<(MailboxId, bool, Flags), Group>,
-    /// By source and target.
+    /// Copies to make, keyed by source and target mailbox.
     copies: BTreeMap<(MailboxId, MailboxId), Group>,
     moves: BTreeMap<(MailboxId, MailboxId), Group>,
     removals: BTreeMap<MailboxId, Group>,
@@ -175,7 +175,8 @@ impl Changes {
         let present: BTreeSet<MailboxId> = email.copies.iter().map(|copy| copy.mailbox).collect();
         let mut leaving = email.copies.iter().filter(|copy| !target.mailboxes.contains(&copy.mailbox));
         for new in target.mailboxes.difference(&present) {
-            // Moving keeps the message in one mailbox at any moment.
+            // A move is preferred to a copy and a removal, because it keeps the message in exactly one
+            // mailbox at any moment.
             match leaving.next() {
                 Some(copy) => self.moves.entry((copy.mailbox, *new)).or_default().add(email, copy.uid),
                 None => {
@@ -189,7 +190,7 @@ impl Changes {
         }
     }
 
-    /// Makes the changes. Returns the Emails for which one failed.
+    /// Makes the changes. Returns the Emails for which a change failed.
     async fn apply(self, request: &Request<'_>) -> MethodResult<HashMap<EmailId, SetError>> {
         let (store, account) = (request.store(), request.id());
         let mut failed = HashMap::new();

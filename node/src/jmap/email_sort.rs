@@ -31,7 +31,8 @@ pub(super) const SORT_OPTIONS: [&str; 9] = [
     "someInThreadHaveKeyword",
 ];
 
-/// Collations that clients can name (RFC 4790). All texts are compared by the last one, which includes the others.
+/// Collations that clients can name (RFC 4790). Whichever they name, texts are compared by
+/// `i;unicode-casemap`.
 pub(super) const COLLATIONS: [&str; 3] = ["i;ascii-numeric", "i;ascii-casemap", "i;unicode-casemap"];
 
 /// One criterion.
@@ -56,7 +57,7 @@ impl Comparator {
     }
 }
 
-/// Characters of a text that are compared.
+/// Maximum number of characters of a text that are compared.
 const COMPARED_CHARACTERS: usize = 100;
 
 /// What Emails are compared by.
@@ -66,7 +67,7 @@ enum Key {
     Text(String),
 }
 
-/// Returns the positions of the rows in the requested order; without one, newest first.
+/// Returns the positions of the rows in the requested order, or newest first if no order was requested.
 pub(super) async fn sorted(
     request: &Request<'_>,
     rows: &EmailRows,
@@ -83,7 +84,7 @@ pub(super) async fn sorted(
             if *is_ascending { order } else { order.reverse() }
         });
         let (one, other) = (&rows.list[*one], &rows.list[*other]);
-        // The same each time, also on another node.
+        // Ties are broken by date and id, so that the order is the same each time and on every node.
         let newest = other.received_ms.cmp(&one.received_ms).then_with(|| other.id.cmp(&one.id));
         by_columns.fold(Ordering::Equal, Ordering::then).then(newest)
     };
@@ -149,7 +150,7 @@ async fn texts(
         let mut summaries = std::pin::pin!(request.store().summaries(request.id(), id, *first..=*last));
         while let Some((uid, summary)) = summaries.try_next().await? {
             let Some(position) = wanted.get(&uid) else { continue };
-            // One that was too large to be stored counts as empty.
+            // A summary that was too large to be stored counts as an empty text.
             let text = match summary.is_empty() {
                 true => String::new(),
                 false => text(&Summary::decode(&summary)?, property),

@@ -1,5 +1,6 @@
-//! Finds the messages that form an Email. In JMAP a message is one Email however many mailboxes have it; here each has a
-//! copy with flags of its own. The copies share a body, whose references name them all.
+//! Finds the messages that form an Email. In JMAP a message is one Email, however many mailboxes contain it.
+//! In the store, each mailbox has a copy with flags of its own. The copies share a body, and the references
+//! to that body lead to all copies.
 //!
 //! A keyword belongs to an Email if any copy has it. Copies with `\Deleted` do not exist for JMAP (RFC 8621 §4.1.1).
 
@@ -92,8 +93,8 @@ impl<'s> EmailFinder<'s> {
     }
 }
 
-/// Reads the copies' metadata, and keeps those with this identifier: others have the same body, but came at another time
-/// or to another address.
+/// Reads the metadata of the copies, and keeps the copies that have this identifier. The other copies have
+/// the same body, but arrived at another time or for another address.
 async fn read(
     store: &MailStore,
     account: AccountId,

@@ -13,7 +13,7 @@ pub(super) struct Folder {
     pub(super) mailbox: Mailbox,
     pub(super) counters: Counters,
     pub(super) id: String,
-    /// Name of its own level.
+    /// The last level of its name.
     pub(super) name: String,
     /// Identifier of the mailbox above it.
     pub(super) parent: Option<String>,
@@ -56,7 +56,7 @@ impl Folders {
             .iter()
             .map(|(mailbox, _)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
             .collect();
-        // Each role has one mailbox, the first by name.
+        // Each role is given to only one mailbox: the first by name.
         let mut roles = Vec::new();
         let mut role_of = |mailbox: &Mailbox| {
             let wanted = if mailbox.name.is_inbox() { Some("inbox") } else { mailbox.special_use.map(role) };
@@ -65,7 +65,8 @@ impl Folders {
             Some(role)
         };
         let folder = |(mailbox, counters): (Mailbox, Counters)| {
-            // A level can be missing after its mailbox was deleted. Its name is then part of that of the next one.
+            // A level can be missing because its mailbox was deleted. The name of that level then becomes
+            // part of the name of the mailbox below it.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
             let above = parent.as_ref().map_or(0, |parent| parent.as_str().len() + 1);
             let name = if mailbox.name.is_inbox() { "Inbox" } else { &mailbox.name.as_str()[above..] };
@@ -93,7 +94,7 @@ impl Folders {
 }
 
 impl Folder {
-    /// Returns where clients show the mailbox among others: usual ones first.
+    /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
     pub(super) fn sort_order(&self) -> u32 {
         let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
         let position = self.role.and_then(|role| roles.iter().position(|one| *one == role));

@@ -32,7 +32,8 @@ pub(super) struct HeaderProperty {
 }
 
 impl HeaderProperty {
-    /// Parses a property; `None` if it is no header field. Fails if the field does not have the form.
+    /// Parses a property; `None` if it does not name a header field. Fails if the form is not allowed for
+    /// that field.
     pub(super) fn parse(property: &str) -> MethodResult<Option<Self>> {
         let Some(rest) = property.strip_prefix("header:") else { return Ok(None) };
         let invalid = || MethodError::invalid(format!("{property} is no valid property"));
@@ -105,7 +106,7 @@ pub(crate) fn text(unfolded: &[u8]) -> String {
     encoded_word::decode(unfolded).chars().filter(|character| !character.is_control()).collect()
 }
 
-/// Returns a list of `EmailAddress`, without the marks of groups.
+/// Returns a list of `EmailAddress`, without the markers for the start and end of groups.
 pub(super) fn addresses(list: &[HeaderAddress<'_>]) -> Value {
     list.iter().filter(|entry| entry.host.is_some()).map(email_address).collect()
 }
@@ -115,7 +116,8 @@ fn email_address(entry: &HeaderAddress<'_>) -> Value {
     json!({"name": name.filter(|name| !name.is_empty()), "email": email(entry)})
 }
 
-/// Returns an address as text. One without a domain is what the field has in its place.
+/// Returns an address as text. If it has no domain, returns the text that the field contains in place of an
+/// address.
 pub(crate) fn email(entry: &HeaderAddress<'_>) -> String {
     let octets = |part: &Option<std::borrow::Cow<'_, [u8]>>| {
         String::from_utf8_lossy(part.as_deref().unwrap_or_default()).into_owned()

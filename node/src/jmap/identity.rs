@@ -1,5 +1,5 @@
-//! `Identity/get` and its relatives (RFC 8621 §6): the addresses of the account. Names and signatures are those of the
-//! account, so identities cannot be changed.
+//! `Identity/get` and the other `Identity` methods (RFC 8621 §6): the addresses of the account. Names and
+//! signatures are those of the account, so identities cannot be changed.
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

@@ -1,4 +1,4 @@
-//! Identifiers of JMAP objects. All begin with a letter: some clients fail with others.
+//! Identifiers of JMAP objects. All begin with a letter, because some clients fail otherwise.
 //!
 //! | | form | the same as |
 //! | --- | --- | --- |
@@ -22,7 +22,8 @@ pub(super) fn account(id: AccountId) -> String {
     format!("A{}", id.0)
 }
 
-/// Returns an id as given, or that of the object with this creation id: `#` and what the client has named it.
+/// Resolves an id. An ordinary id is returned unchanged; `#` followed by a creation id resolves to the id of
+/// the created object.
 pub(super) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> Option<&'i str> {
     match id.strip_prefix('#') {
         Some(name) => created.get(name).map(String::as_str),
@@ -44,7 +45,7 @@ impl EmailId {
         BodyId(*self.0.first_chunk().expect("24 octets hold 16"))
     }
 
-    /// Returns the digits without the letter that says what it identifies.
+    /// Returns the digits of the identifier, without the leading type letter.
     pub(super) fn digits(self) -> String {
         self.to_string().split_off(1)
     }
@@ -83,7 +84,8 @@ impl FromStr for EmailId {
 pub(super) struct ThreadId(u64);
 
 impl ThreadId {
-    /// `references` are those of the message's header, if the summary does not contain them.
+    /// Computes the Thread of an Email. `references` are the references from the message's header; they are
+    /// needed only if the summary lacks them.
     pub(super) fn new(email: EmailId, summary: &Summary<'_>, references: Option<&str>) -> Self {
         let answered = references.or(summary.references.as_deref()).unwrap_or_default();
         let first = answered.split(' ').find(|id| !id.is_empty()).map(str::to_owned);

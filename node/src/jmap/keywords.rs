@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 use sterna_storage::types::{Flags, Keyword, SystemFlag, SystemFlags};
 
-/// The system flags that are keywords. `\Deleted` is none.
+/// The system flags that map to keywords. `\Deleted` has no keyword.
 const SYSTEM: [(&str, SystemFlag); 4] = [
     ("$answered", SystemFlag::Answered),
     ("$draft", SystemFlag::Draft),

@@ -90,8 +90,8 @@ pub(super) fn rights(is_inbox: bool) -> Value {
     })
 }
 
-/// Counts what the mailboxes contain. A Thread is unread if any of its Emails is; those in the trash count only there
-/// (RFC 8621 §2).
+/// Counts what the mailboxes contain. A Thread is unread if any of its Emails is; Emails in the trash count
+/// only for the trash mailbox (RFC 8621 §2).
 async fn counts(
     request: &Request<'_>,
     folders: &Folders,
@@ -219,7 +219,7 @@ struct QueryChangesArguments {
     query: QueryArguments,
 }
 
-/// Returns all results as removed and added: there are few mailboxes.
+/// Reports all results as removed and added again, which is cheap because there are few mailboxes.
 pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
@@ -267,7 +267,7 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
     {
         return Err(MethodError::described("unsupportedSort", unknown.property.clone()));
     }
-    // For the sort as tree, a mailbox has a key for each level.
+    // With `sortAsTree`, a mailbox has one sort key for each level.
     let path = |folder: &Folder| {
         let mut path = vec![Key::of(folder)];
         let mut parent = folder.parent.as_deref().filter(|_| given.sort_as_tree);
@@ -314,7 +314,7 @@ impl Key {
     }
 }
 
-/// Levels of a filter for mailboxes.
+/// Maximum nesting depth of a filter for mailboxes.
 const FILTER_LEVELS: usize = 16;
 
 fn matches(filter: Option<&Value>, folder: &Folder, level: usize) -> MethodResult<bool> {

@@ -28,7 +28,8 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     set.check(&old)?;
     let mut results = SetResults::default();
     let mut waiting: Vec<(String, Value)> = set.create.unwrap_or_default().into_iter().collect();
-    // A mailbox can be created below another one of the same call, whatever the order.
+    // A mailbox can be created below another mailbox that the same call creates, in whichever order they are
+    // given.
     while !waiting.is_empty() {
         let count = waiting.len();
         for (key, properties) in std::mem::take(&mut waiting) {
@@ -68,7 +69,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(results.into_value(&ids::account(request.id()), (&old, &new)))
 }
 
-/// Returns the full name of a mailbox with this name at its own level.
+/// Returns the full name of a mailbox, given its parent and the last level of its name.
 fn full_name(
     request: &Request<'_>,
     folders: &Folders,
@@ -143,7 +144,7 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
             "parentId" => parent = Some(value.as_str().ok_or_else(invalid)?.to_owned()),
             "isSubscribed" => subscribed = Some(value.as_bool().ok_or_else(invalid)?),
             "role" if value.as_str() == folder.role => {}
-            // The order follows from the role.
+            // `sortOrder` is derived from the role, so only its current value is accepted.
             "sortOrder" if value == folder.sort_order() => {}
             "sortOrder" => drop(changed.insert(property, folder.sort_order().into())),
             "id" if value == *folder.id => {}

@@ -1,4 +1,4 @@
-//! Lists of the messages of each mailbox with what queries need of them: identifier, thread, dates, size.
+//! Lists of the messages of each mailbox with the values that queries need: identifier, thread, dates, size.
 //!
 //! A message never changes, so a list is only extended by new messages; flags, and which messages still exist, are in the
 //! mailbox's snapshot. The lists are a cache: any node can create them from the store.
@@ -35,7 +35,7 @@ pub(super) struct ListedMessage {
 /// The messages of a mailbox, by UID. Some may be expunged.
 #[derive(Debug, Default)]
 pub(super) struct MessageList {
-    /// Greater than every UID that was looked at.
+    /// Greater than every UID that was read for this list.
     uid_next: u32,
     messages: Vec<ListedMessage>,
 }
@@ -54,7 +54,7 @@ impl MessageList {
 /// The lists of this node.
 pub(super) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
-    /// One for some mailboxes each, so that two requests do not read the same messages.
+    /// Locks that keep two requests from reading the same messages. Several mailboxes share each lock.
     turns: [tokio::sync::Mutex<()>; 64],
 }
 
@@ -115,7 +115,7 @@ async fn read_step(
     let mut stored = std::pin::pin!(context.store.headers_and_summaries(account, id, range));
     let mut next = stored.next().await.transpose()?;
     for (uid, record) in records {
-        // Expunged messages have summaries too.
+        // Skips the summaries of expunged messages, which are still stored.
         while next.as_ref().is_some_and(|(other, _)| *other < uid) {
             next = stored.next().await.transpose()?;
         }

@@ -33,7 +33,7 @@ pub(super) fn mailboxes(
 /// An Email to be stored.
 pub(super) struct NewEmail {
     pub(super) message: Bytes,
-    /// The same octets, if the store has them already.
+    /// The body that already contains these octets, if the store has one.
     pub(super) stored: Option<BodyRef>,
     /// At least one.
     pub(super) mailboxes: BTreeSet<MailboxId>,
@@ -41,7 +41,7 @@ pub(super) struct NewEmail {
     pub(super) received: Timestamp,
 }
 
-/// Stores an Email, and returns what the client learns of it.
+/// Stores an Email, and returns the properties that are reported to the client.
 pub(super) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value, SetError> {
     let (store, account, context) = (request.store(), request.id(), &request.context.mail);
     let mut mailboxes = new.mailboxes.into_iter();

@@ -33,7 +33,8 @@ impl GetArguments {
         self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
     }
 
-    /// Returns the response for all objects of a type, of which those in `ids` were requested.
+    /// Returns the response: those of `objects` that `ids` requests. `objects` must be all objects of the
+    /// type.
     pub(super) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
         let id = |object: &Map<String, Value>| object["id"].as_str().unwrap_or_default().to_owned();
         let mut not_found = Vec::new();
@@ -72,7 +73,7 @@ pub(super) struct SetArguments {
 }
 
 impl SetArguments {
-    /// Fails if there are too many objects, or the state is another one than the client expects.
+    /// Fails if there are too many objects, or if the state differs from the one that the client expects.
     pub(super) fn check(&self, state: &str) -> MethodResult<()> {
         let count = self.create.as_ref().map_or(0, Map::len)
             + self.update.as_ref().map_or(0, Map::len)

@@ -17,7 +17,7 @@ use super::context::JmapContext;
 use super::push_states::States;
 use crate::limits;
 
-/// What a client wants to hear.
+/// Which events a client has requested.
 #[derive(Debug, Clone)]
 pub(super) struct PushOptions {
     /// Types of objects; `None`: all.
@@ -110,10 +110,10 @@ impl Watcher {
 
     /// Returns the change since the last event, if there is one. Begins to watch new mailboxes.
     async fn changed(&mut self) -> Result<Option<PushEvent>> {
-        // First, so that no change is missed after the states were read.
+        // The watches are set first, so that no change is missed after the states were read.
         self.watch().await?;
         let new = States::read(&self.context.mail.store, self.account.id).await?;
-        // A new client reads the states itself.
+        // A new client gets no initial event, because it reads the states itself.
         let old = self.known.replace(new.clone());
         let Some(old) = old.filter(|old| *old != new) else { return Ok(None) };
         let change = new.since(&old.hashes(), self.account.id, self.options.types.as_deref());
@@ -128,7 +128,7 @@ impl Watcher {
         let store = &self.context.mail.store;
         let mailboxes = store.mailboxes(self.account.id).await?;
         self.watched.retain(|(view, _)| mailboxes.iter().any(|mailbox| mailbox.id == view.mailbox()));
-        // The others are looked at with each check.
+        // Mailboxes beyond the limit are not watched. Their changes are found by the periodic check.
         for mailbox in mailboxes.iter().take(limits::JMAP_WATCHED_MAILBOXES) {
             if self.watched.iter().any(|(view, _)| view.mailbox() == mailbox.id) {
                 continue;

@@ -1,5 +1,5 @@
-//! Notifies the push subscriptions of one account. The last states sent to each are stored with it, so another node continues
-//! where this one has stopped.
+//! Notifies the push subscriptions of one account. Each subscription stores the last states that were sent to
+//! it, so another node can continue where this one has stopped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl Notifier {
     /// Runs until it is cancelled.
     pub(super) async fn run(mut self) {
         loop {
-            // First, so that no change is missed after the states were read.
+            // The watch is set first, so that no change is missed after the states were read.
             let (began, watch) = (Instant::now(), self.watch().await);
             let mut pause = limits::JMAP_PUSH_CHECK_INTERVAL;
             let result = match self.notify().await {
@@ -64,7 +64,7 @@ impl Notifier {
             let watch = watch.ok().flatten();
             let changed = async {
                 match watch {
-                    // A watch fails when its voter does, or when there are too many.
+                    // A watch fails if the voter that serves it fails, or if there are too many watches.
                     Some(watch) => {
                         if watch.await.is_err() {
                             sleep(limits::PUSH_RETRY_FIRST).await;
@@ -81,7 +81,7 @@ impl Notifier {
         }
     }
 
-    /// Returns a watch of the account; `None` if too many others have one.
+    /// Returns a watch of the account; `None` if too many accounts are watched already.
     async fn watch(&mut self) -> Result<Option<Watch>> {
         let context = &self.context;
         self.watch_permit =
@@ -100,7 +100,8 @@ impl Notifier {
         }
     }
 
-    /// Destroys the subscriptions that have ended, and notifies the others of what they do not know.
+    /// Destroys the subscriptions that have ended, and sends the remaining ones the changes that they have
+    /// not received.
     async fn notify(&mut self) -> Result<()> {
         let (context, id) = (self.context.clone(), self.account);
         let permit = context.reads.acquire().await;
@@ -114,7 +115,8 @@ impl Notifier {
         let (now, mut live) = (Timestamp::now(), Vec::new());
         for one in all {
             if one.expires <= now {
-                // The client may have extended it meanwhile.
+                // The expiry is checked again in the transaction, because the client may have extended the
+                // subscription meanwhile.
                 self.change(|all| all.list.retain(|one| one.expires > now)).await?;
             } else if self.is_revoked(account.as_deref(), &one).await? {
                 self.destroy(&one, "its credential is revoked").await?;
@@ -133,7 +135,8 @@ impl Notifier {
         Ok(())
     }
 
-    /// `account` is `None` while its domain is disabled.
+    /// Returns whether the subscription's credential is no longer valid. `account` is `None` while its domain
+    /// is disabled.
     async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
         match one.credential {
             Credential::AppPassword(id) => {

@@ -22,7 +22,8 @@ impl States {
         Ok(Self { email: EmailState::of(&folders).encode(), mailbox: MailboxState::of(&folders).encode() })
     }
 
-    /// Returns each type with its state. Only append: subscriptions store [`Self::hashes`] in this order.
+    /// Returns each type with its state. Add new types only at the end, because subscriptions store
+    /// [`Self::hashes`] in this order.
     fn by_type(&self) -> [(&'static str, String); 4] {
         // The number of UIDs that were assigned: it grows with each new message, but not with flags (RFC 8621 §1.5).
         let mailboxes = EmailState::decode(&self.email).unwrap_or_default().mailboxes;

@@ -29,8 +29,9 @@ struct Keys {
     auth: String,
 }
 
-/// Returns a hash that changes when a credential stops working. An app password is looked up instead. The identity
-/// provider does not report revoked tokens: their subscriptions end with the account's sessions.
+/// Returns a hash that changes when a credential stops working. For an app password the hash is constant, and
+/// the password is looked up instead. The identity provider does not report revoked tokens, so subscriptions
+/// made with a token end when the account's sessions are ended.
 pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
     let text = match credential {
         Credential::Password | Credential::TemporaryPassword => {
@@ -53,7 +54,8 @@ fn is_visible(request: &Request<'_>, subscription: &PushSubscription) -> bool {
         && subscription.expires > Timestamp::now()
 }
 
-/// Removes what the responses of other types have: subscriptions belong to no account and have no state.
+/// Removes the account id and the states, which responses for other types contain. Subscriptions belong to no
+/// account and have no state.
 fn without_account(mut response: Value) -> Value {
     let fields = response.as_object_mut().expect("an object");
     fields.retain(|name, _| !["accountId", "state", "oldState", "newState"].contains(&name.as_str()));
@@ -87,7 +89,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     given.check("")?;
     let mut results = SetResults::default();
     for (at, (name, object)) in given.create.unwrap_or_default().into_iter().enumerate() {
-        // Each one costs a DNS lookup, even if it is refused.
+        // The attempts per call are limited, because each costs a DNS lookup even if it is refused.
         let created =
             if at < limits::PUSH_SUBSCRIPTIONS { create(request, &object).await } else { Err(too_many()) };
         match created {
@@ -185,7 +187,8 @@ fn too_many() -> SetError {
     )
 }
 
-/// Adds a subscription, within the limits of RFC 8620 §8.6. If there are too many, it replaces one that is not verified.
+/// Adds a subscription, within the limits of RFC 8620 §8.6. If the account has the maximum number, the new
+/// subscription replaces an unverified one.
 fn add(all: &mut PushSubscriptions, new: &PushSubscription, now: Timestamp) -> Result<(), SetError> {
     if all.list.iter().any(|one| one.id == new.id) {
         return Ok(());
@@ -220,7 +223,8 @@ async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscriptio
     Ok(new)
 }
 
-/// Sends the code, once: until the client returns it, nothing else may go to the URL.
+/// Sends the verification code, without retries. Until the client returns the code, nothing else may be sent
+/// to the URL.
 async fn send_verification(client: PushClient, account: Arc<Account>, new: PushSubscription) {
     let message = json!({
         "@type": "PushVerification",
@@ -232,7 +236,8 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
     }
 }
 
-/// Applies a patch, all or nothing. Returns the properties that the server has chosen. Changes after `states` are pushed.
+/// Applies a patch, all or nothing. Returns the properties that the server has chosen. If the patch verifies
+/// the subscription, pushes begin with the changes after `states`.
 fn apply(
     one: &mut PushSubscription,
     patch: &Value,

@@ -1,5 +1,5 @@
-//! Elects the node that sends all push messages, and runs a notifier there for each account with subscriptions. While
-//! there are none, no lease is renewed.
+//! Elects the node that sends all push messages, and runs a notifier there for each account with
+//! subscriptions. While no account has a subscription, no lease is renewed.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl PushWorker {
         }
         if self.revision.is_some() {
             self.stop_sending();
-            // Otherwise it expires.
+            // If the release fails, the lease expires by itself.
             let _ = timeout(RENEW_INTERVAL, self.lease.release()).await;
         }
     }

@@ -1,4 +1,4 @@
-//! `Quota/get` and its relatives (RFC 9425): the quota of the account, as IMAP shows it.
+//! `Quota/get` and the other `Quota` methods (RFC 9425): the quota of the account, as IMAP shows it.
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -62,7 +62,7 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let (account, new) = (ids::account(request.id()), state::of_content(&objects));
     let mut response = state::no_changes(&account, &since_state);
     if new != since_state {
-        // Only the use can have changed, unless the quota is new or gone.
+        // Only `used` is reported as changed. If the quota was removed, the changes cannot be calculated.
         if objects.is_empty() {
             return Err(MethodError::new("cannotCalculateChanges"));
         }
@@ -88,7 +88,8 @@ async fn results(
     Ok(objects(request).await?.iter().filter(|object| is_match(object)).map(|_| "Q0").collect())
 }
 
-/// The state of a query is the number of its results: there is at most one, always with the same id.
+/// Runs `Quota/query`. The query state is the number of results, because there is at most one result and it
+/// always has the same id.
 pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     struct Arguments {
@@ -103,7 +104,7 @@ pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
     Ok(response)
 }
 
-/// RFC 9425 §4.5, RFC 8620 §5.6.
+/// Runs `Quota/queryChanges` (RFC 9425 §4.5, RFC 8620 §5.6).
 pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]

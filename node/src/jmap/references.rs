@@ -50,7 +50,8 @@ fn find(reference: Value, responses: &[Response]) -> MethodResult {
     evaluate(arguments, &path).ok_or_else(|| invalid(format!("{path} leads to nothing")))
 }
 
-/// Follows a JSON Pointer (RFC 6901). `*` stands for all items of an array, and joins those that are arrays themselves.
+/// Follows a JSON Pointer (RFC 6901). `*` stands for all items of an array, and results that are arrays
+/// themselves are flattened.
 fn evaluate(value: &Value, path: &str) -> Option<Value> {
     if path.is_empty() {
         return Some(value.clone());

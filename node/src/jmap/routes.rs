@@ -1,7 +1,8 @@
 //! The HTTP side of JMAP: logins, the session object, requests, files and events.
 //!
-//! Each request carries a login: a password or app password (Basic), or a token of an identity provider (Bearer). There is
-//! no cookie, so pages of other sites may send requests too (CORS): they know no password.
+//! Each request carries a login: a password or app password (Basic), or a token of an identity provider
+//! (Bearer). Pages of other sites may send requests too (CORS). This is safe because there is no cookie, and
+//! such pages do not know the password.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -176,7 +177,7 @@ fn is_secure(is_public: bool, headers: &HeaderMap) -> bool {
     is_public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
 }
 
-/// Returns the beginning of this server's addresses, as the client knows it.
+/// Returns this server's base URL, as the client addressed it.
 fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
     let is_host = |host: &&str| {
         let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b".-:[]".contains(&octet);
@@ -225,7 +226,8 @@ async fn call(
     }
 }
 
-/// Reads a request into memory from the node's budget, with as much again for its parsed form.
+/// Reads a request body into memory. Reserves four times its size from the node's budget, to cover its parsed
+/// form too.
 async fn read(
     context: &JmapContext,
     peer: IpAddr,
@@ -246,7 +248,7 @@ async fn read(
     Ok((octets, held))
 }
 
-/// Returns the next piece of a request, which must not take long.
+/// Returns the next piece of a request body. Fails if none arrives within `JMAP_WAIT`.
 async fn next(pieces: &mut axum::body::BodyDataStream) -> Result<Option<Bytes>, Box<Response>> {
     match tokio::time::timeout(limits::JMAP_WAIT, pieces.next()).await {
         Ok(None) => Ok(None),
@@ -256,7 +258,8 @@ async fn next(pieces: &mut axum::body::BodyDataStream) -> Result<Option<Bytes>, 
     }
 }
 
-/// Stores a file until a message contains it, at most for some days. Nothing of it stays in memory.
+/// Stores an uploaded file for some days, so that a message can be created from it. The file is not kept in
+/// memory.
 async fn upload(
     State(context): State<Arc<JmapContext>>,
     Extension(account): Extension<Arc<Account>>,
@@ -304,7 +307,7 @@ struct DownloadQuery {
     media_type: Option<String>,
 }
 
-/// Sends a file. A browser saves it, and runs nothing in it.
+/// Sends a file, with headers that make a browser save it and run nothing in it.
 async fn download(
     State(context): State<Arc<JmapContext>>,
     Extension(account): Extension<Arc<Account>>,
@@ -388,7 +391,7 @@ async fn events(
         Ok(events) => events.map(move |event| Ok::<_, std::io::Error>(text(event))),
         Err(error) => return unavailable(&error.into()),
     };
-    // Without a first line, some proxies and clients wait for the header.
+    // Some proxies and clients do not pass on the response header until the first line of the body arrives.
     let first = futures::stream::iter([Ok(": connected\n\n".to_owned())]);
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
@@ -416,7 +419,8 @@ async fn open_socket(
         );
     };
     let base = base(&context, is_public, headers);
-    // Unlike for other requests, a browser lets any site use the password that it has stored for this one.
+    // A browser lets any site open a WebSocket with the password that it has stored for this server, which it
+    // does not allow for other requests. So the origin is checked here.
     if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
         return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
     }

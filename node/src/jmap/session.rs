@@ -5,7 +5,7 @@ use sterna_storage::directory::Account;
 
 use super::{capabilities, ids, state};
 
-/// Returns the session object. `base` is the beginning of all addresses: some clients need them complete.
+/// Returns the session object. `base` is the base of all its URLs, because some clients need absolute URLs.
 pub(super) fn session(account: &Account, base: &str, message_octets: u64) -> Value {
     let (id, address) = (ids::account(account.id), account.address.to_string());
     let mut session = json!({

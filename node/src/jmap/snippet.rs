@@ -108,7 +108,8 @@ fn preview(text: &str, words: &[String]) -> Option<String> {
     marked(&text[start..], words, PREVIEW_OCTETS)
 }
 
-/// Returns HTML in which the words are marked; `None` if there is none of them. Stops before `max` octets.
+/// Returns HTML in which the words are marked; `None` if the text contains none of the words. Stops before
+/// `max` octets.
 fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
     let (mut out, mut rest, mut is_found) = (String::new(), text, false);
     while let Some(character) = rest.chars().next() {
@@ -136,7 +137,7 @@ fn find(text: &str, word: &str) -> Option<(usize, usize)> {
     text.char_indices().find_map(|(at, _)| Some((at, at + match_at(&text[at..], word)?)))
 }
 
-/// Returns how much of the text's beginning is the word.
+/// If the text begins with the word, returns the length of that match.
 fn match_at(text: &str, word: &str) -> Option<usize> {
     let mut characters = text.char_indices();
     for wanted in word.chars() {

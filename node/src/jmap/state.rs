@@ -6,7 +6,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::folders::Folders;
 
-/// Version of the form, so that a state of another one is not misread.
+/// Version of the encoding, so that a state in another encoding is not misread.
 const EMAIL: u8 = 1;
 const MAILBOX: u8 = 2;
 
@@ -15,7 +15,7 @@ const MAILBOX: u8 = 2;
 pub(super) struct EmailState {
     /// By UIDVALIDITY, which identifies a mailbox.
     pub(super) mailboxes: Vec<KnownMailbox>,
-    /// The last change that the client has got, if it got only a part of a mailbox's changes.
+    /// The last change that the client received, if it received only part of a mailbox's changes.
     pub(super) partial: Option<ReportedChange>,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct KnownMailbox {
     pub(super) modseq: u64,
 }
 
-/// A change of a message. Those with a smaller MODSEQ, or with the same one and a smaller UID, came before.
+/// A change of a message. Changes are ordered by MODSEQ, then by UID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ReportedChange {
     pub(super) uid_validity: u32,
@@ -54,7 +54,8 @@ impl EmailState {
         found.ok().map(|at| self.mailboxes[at])
     }
 
-    /// Returns whether a client with this state knows all changes. Uploads use up UIDs, but change no Email.
+    /// Returns whether a client with this state knows all changes. UIDNEXT is ignored, because uploads use up
+    /// UIDs without changing any Email.
     pub(super) fn is_known_by(&self, state: &str) -> bool {
         let changes = |state: &Self| -> Vec<_> {
             state.mailboxes.iter().map(|mailbox| (mailbox.uid_validity, mailbox.modseq)).collect()
@@ -80,7 +81,7 @@ impl EmailState {
         out.text()
     }
 
-    /// Returns `None` if this is no state of Emails.
+    /// Decodes a state; `None` if the text is not an Email state.
     pub(super) fn decode(text: &str) -> Option<Self> {
         let octets = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut from = Reader(octets.strip_prefix(&[EMAIL])?);
@@ -102,7 +103,8 @@ impl EmailState {
     }
 }
 
-/// State of all Mailboxes: hashes of their properties, one of them for those that only count Emails.
+/// State of all Mailboxes. Each has two hashes: one of its counts of Emails and Threads, and one of its other
+/// properties.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct MailboxState(Vec<HashedMailbox>);
 
@@ -161,7 +163,7 @@ impl MailboxState {
         out.text()
     }
 
-    /// Returns `None` if this is no state of Mailboxes.
+    /// Decodes a state; `None` if the text is not a Mailbox state.
     pub(super) fn decode(text: &str) -> Option<Self> {
         let octets = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut from = Reader(octets.strip_prefix(&[MAILBOX])?);
@@ -175,13 +177,13 @@ impl MailboxState {
     }
 }
 
-/// Returns the state of objects that change seldom: a hash of them.
+/// Returns the state of objects that rarely change: a hash of them.
 pub(super) fn of_content(content: &impl serde::Serialize) -> String {
     let text = serde_json::to_vec(content).unwrap_or_default();
     URL_SAFE_NO_PAD.encode(&blake3::hash(&text).as_bytes()[..9])
 }
 
-/// Returns the response to `/changes` if there are none.
+/// Returns the response to `/changes` for the case that nothing has changed.
 pub(super) fn no_changes(account: &str, state: &str) -> serde_json::Value {
     serde_json::json!({
         "accountId": account,

@@ -1,5 +1,6 @@
-//! `EmailSubmission/set` and its relatives (RFC 8621 §7): sends messages as port 587 does, with the same rights and
-//! limits. A submission is final at once and no object remains of it; reports arrive by mail.
+//! `EmailSubmission/set` and the other `EmailSubmission` methods (RFC 8621 §7): sends messages as port 587
+//! does, with the same rights and limits. A submission is final at once and no object is stored for it;
+//! delivery reports arrive by mail.
 
 use std::collections::HashMap;
 
@@ -107,7 +108,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
         return Err(error.with("maxSize", context.message_octets()));
     }
     let octets = usize::try_from(email.record.size_octets).unwrap_or(usize::MAX);
-    // Line ends that are added make it longer.
+    // The extra eighth is for line ends that may be added.
     let memory = context.mail.budget.reserve(octets + octets / 8, limits::JMAP_WAIT).await;
     let memory = memory.map_err(MethodError::from)?;
     let message = read(request, &email).await?;
@@ -138,7 +139,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     Ok((created, id))
 }
 
-/// Reads the message as it leaves: without the fields that were added in front when it arrived.
+/// Reads the message as it is to be sent: without the fields that were prepended when it arrived.
 async fn read(request: &Request<'_>, email: &Email) -> Result<Vec<u8>, SetError> {
     let reader = request.store().read(&email.record).await?;
     let added = u64::from(email.record.local_header_octets);
@@ -148,7 +149,7 @@ async fn read(request: &Request<'_>, email: &Email) -> Result<Vec<u8>, SetError>
     Ok(message)
 }
 
-/// Returns the envelope that follows from the header.
+/// Derives the envelope from the header.
 fn generated(header: &ImapEnvelope<'_>, identity: &str) -> Envelope {
     let with_domain = |entry: &&HeaderAddress<'_>| entry.host.as_ref().is_some_and(|host| !host.is_empty());
     let sender = header.sender().iter().find(with_domain).map(header_forms::email);
@@ -176,7 +177,8 @@ fn mail_from(given: &EnvelopeAddress) -> Result<(Option<SmtpAddress>, MailParame
     };
     let parameters = parameter::mail_parameters(&smtp_parameters(given)?);
     let parameters = parameters.map_err(|error| invalid(error.to_string()))?;
-    // What the message really needs is found out before it is sent on.
+    // 8BITMIME and SMTPUTF8 are always declared here. Whether the message really needs them is determined
+    // before it is relayed.
     let extended =
         MailParameters { body: BodyKind::EightBitMime, smtp_utf8: true, size_octets: None, ..parameters };
     Ok((sender, extended))
@@ -239,7 +241,7 @@ fn xtext(text: &str) -> String {
     text.bytes().map(encode).collect()
 }
 
-/// Converts the replies of port 587.
+/// Converts the SMTP replies of the submission service into a `SetError`.
 fn refusal(error: SendError, recipients: &[EnvelopeAddress]) -> SetError {
     let text = |reply: &Reply| format!("{} {}", reply.code(), reply.text());
     match error {

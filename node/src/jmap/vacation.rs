@@ -1,7 +1,8 @@
 //! `VacationResponse/get` and `/set` (RFC 8621 §8): the absence note of the account's page in the console.
 //!
-//! Both write the same mail filter. Its first line has the note and the rules of the console as JSON. The console knows
-//! whole days; times of day are kept in fields of their own, and are gone when it saves the note.
+//! JMAP and the console write the same Sieve script. Its first line contains the note and the rules of the
+//! console as JSON. The console supports only whole days. Times of day are kept in separate fields, which are
+//! lost when the console saves the note.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -42,7 +43,7 @@ struct Note {
     from: String,
     /// Last day; empty: without an end.
     until: String,
-    /// The same times exactly, if a JMAP client has set them.
+    /// The exact start and end times, if a JMAP client has set them.
     #[serde(rename = "fromDate", skip_serializing_if = "Option::is_none")]
     from_date: Option<String>,
     #[serde(rename = "toDate", skip_serializing_if = "Option::is_none")]
@@ -98,7 +99,7 @@ impl Stored {
     }
 }
 
-/// Returns a test that is true from this time on, or until then.
+/// Returns a Sieve test that is true from `time` on, or until `time` if `is_end` is set.
 fn since(time: Timestamp, is_end: bool) -> String {
     let text = dates::utc(time);
     let (day, clock) = text.trim_end_matches('Z').split_once('T').unwrap_or_default();
@@ -123,14 +124,14 @@ fn day_text(time: Timestamp) -> String {
 }
 
 impl Note {
-    /// Returns when the note is sent first.
+    /// Returns the start of the period in which the note is sent.
     fn begins(&self) -> Option<Timestamp> {
         let exact =
             self.from_date.as_deref().and_then(dates::parse).filter(|time| day_text(*time) == self.from);
         exact.or_else(|| day(&self.from).map(Day::start))
     }
 
-    /// Returns when it is no longer sent.
+    /// Returns the end of the period in which the note is sent.
     fn ends(&self) -> Option<Timestamp> {
         let last = |time: &Timestamp| day_text(Timestamp::from_secs(time.as_secs() - 1)) == self.until;
         let exact = self.to_date.as_deref().and_then(dates::parse).filter(last);
@@ -170,7 +171,8 @@ async fn load(request: &Request<'_>) -> MethodResult<(Stored, bool)> {
     let is_active = scripts.iter().any(|script| script.is_active && script.name == SCRIPT);
     let text = directory.script(request.id(), SCRIPT).await?;
     let mut stored = text.as_deref().and_then(Stored::read).unwrap_or_default();
-    // Another active script goes on working, as if the console had saved the note.
+    // If another script is active, it is included so that it keeps working. The console does the same when it
+    // saves the note.
     stored.include = other.map(|script| script.name.clone()).or(stored.include);
     Ok((stored, is_active))
 }

@@ -146,7 +146,7 @@ impl Session {
     async fn handle(&self, text: &[u8], events: &mut Events) -> Option<Value> {
         let mut id = None;
         let handled = async {
-            // For its parsed form.
+            // Reserves memory for the parsed form of the message.
             let mut held = self.context.mail.budget.empty_reservation_for(self.peer.address.ip());
             held.grow_to(4 * text.len(), limits::JMAP_WAIT).await.map_err(|_| unavailable())?;
             let message = api::parse_json(text).map_err(RequestError::into_value)?;
@@ -197,7 +197,8 @@ impl Session {
     }
 }
 
-/// Polls the events also while a request runs: reading one locks a mailbox's view, which the request may need.
+/// Polls the events in a separate task, so that they make progress while a request runs. Reading an event
+/// locks a mailbox's view, and the request may be waiting for that lock.
 fn in_own_task(events: impl Stream<Item = PushEvent> + Send + 'static) -> Events {
     let (sender, receiver) = futures::channel::mpsc::channel(0);
     let task = AbortOnDropHandle::new(tokio::spawn(events.map(Ok).forward(sender)));

@@ -1,4 +1,4 @@
-//! Places from which `sterna import` takes mail. All of them are only read.
+//! Sources from which `sterna import` takes mail. The import never changes a source.
 //!
 //! Reading order: `source` (what the import asks of each), `text` (the form in which messages are compared
 //! and stored), then `maildir`, `mbox`, `imap` and `hmailserver`.

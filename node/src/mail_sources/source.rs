@@ -1,4 +1,5 @@
-//! What the import asks of a place with mail: its folders, their messages, and the text of some of them.
+//! The interface of a mail source: it lists its folders and their messages, and reads the text of selected
+//! messages.
 
 use async_trait::async_trait;
 use sterna_storage::types::{ImportId, Timestamp};
@@ -12,7 +13,7 @@ pub(crate) struct SourceFolder {
     pub(crate) special_use: Option<String>,
     /// Whether its name is subscribed. `None` if the source has no subscriptions.
     pub(crate) subscribed: Option<bool>,
-    /// Whether it only has a subscription, and no messages can be in it.
+    /// Whether the name is only a subscription, which cannot contain messages.
     pub(crate) name_only: bool,
 }
 
@@ -21,7 +22,7 @@ pub(crate) struct SourceFolder {
 pub(crate) enum Identity {
     /// A hash of names or numbers that stay the same, such as UIDVALIDITY and UID.
     Source(ImportId),
-    /// A hash of its text, where the source has nothing else.
+    /// A hash of the message's text, if the source has no stable identifier.
     Content(ImportId),
 }
 
@@ -51,7 +52,7 @@ pub(crate) struct Unreadable {
     pub(crate) reason: String,
 }
 
-/// A place with mail. Errors of the methods end the import; those of single messages do not.
+/// A source of mail. An error of a method ends the import; an error for a single message does not.
 #[async_trait(?Send)]
 pub(crate) trait MailSource {
     /// Returns all folders.
@@ -67,6 +68,6 @@ pub(crate) trait MailSource {
         messages: &[ListedMessage],
     ) -> anyhow::Result<Vec<Option<Result<SourceMessage, Unreadable>>>>;
 
-    /// Returns the name of a message of the open folder, for people.
+    /// Returns a human-readable name for a message of the open folder.
     fn name(&self, message: &ListedMessage) -> String;
 }

@@ -18,7 +18,7 @@ pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
     }
 }
 
-/// Hashes several parts, so that no other list of parts has the same hash.
+/// Hashes several parts, so that different lists of parts never give the same input to the hash.
 pub(crate) fn hash(parts: &[&[u8]]) -> ImportId {
     let mut hasher = blake3::Hasher::new();
     for part in parts {

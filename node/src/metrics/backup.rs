@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::cluster::Standby;
 use crate::limits;
 
-/// Describes the metrics, and creates those for which there are alerts: they stay at zero except in a backup region.
+/// Describes the metrics, and creates those that alerts refer to. Outside a backup region they stay at zero.
 pub(super) fn describe() {
     describe_gauge!("sterna_primary_available", "1 if the primary region answers this backup region");
     describe_gauge!("sterna_held_messages", "Messages that this backup region holds for the primary one");
@@ -37,7 +37,7 @@ pub(super) fn describe() {
     }
 }
 
-/// Measures at intervals, forever. Logs a warning each day while mail has been held for long.
+/// Measures at intervals, forever. Logs a warning each day while mail has been held for a long time.
 pub(crate) async fn watch(mx: BackupMx, directory: Directory, standby: Option<Arc<Standby>>) {
     let (began, mut warned) = (Instant::now(), None);
     loop {

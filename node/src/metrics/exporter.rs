@@ -21,8 +21,8 @@ pub struct MetricsExporter {
 }
 
 impl MetricsExporter {
-    /// Installs the recorder of this process, once. To be called before the stores open, because they create
-    /// their counters then.
+    /// Installs the recorder of this process, once. To be called before the stores open, because the stores
+    /// create their counters when they open.
     pub fn install(health: Readiness) -> anyhow::Result<Self> {
         let builder = PrometheusBuilder::new().set_buckets(&sterna_storage::metrics::DURATION_BUCKETS)?;
         let recorder = builder.build_recorder();
@@ -48,7 +48,8 @@ impl MetricsExporter {
         self.recorder.render()
     }
 
-    /// Adds recorded durations to their histograms, forever: until then each needs memory.
+    /// Adds recorded durations to their histograms at intervals, forever. Each duration takes memory until it
+    /// is added.
     pub(crate) async fn run_upkeep(self) {
         loop {
             tokio::time::sleep(limits::METRICS_UPKEEP_INTERVAL).await;

@@ -105,7 +105,8 @@ fn measure_bucket(bodies: &BodyStore) {
     }
 }
 
-/// Returns when the first of the server's certificates expires, in seconds since 1970, and its lifetime in seconds.
+/// Returns the earliest expiry time among the server's certificates, in seconds since 1970, and the lifetime
+/// of that certificate in seconds.
 fn first_expiry(tls: &ServerTls) -> Option<(i64, i64)> {
     let expiry = |chain: &[CertificateDer<'_>]| {
         let (_, certificate) = X509Certificate::from_der(chain.first()?).ok()?;

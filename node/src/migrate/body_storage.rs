@@ -70,7 +70,7 @@ pub(crate) async fn stored_bodies(config: &Config) -> anyhow::Result<Bucket> {
     BodyStorage::of(config).source(config).await
 }
 
-/// Whether both paths are the same folder. One that does not exist yet is compared by its path.
+/// Whether both paths are the same folder. A folder that does not exist yet is compared by its path.
 pub(super) fn is_same_folder(one: &Path, other: &Path) -> bool {
     let whole = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     whole(one) == whole(other)

@@ -21,8 +21,9 @@ pub(crate) struct RestoredInstallation {
     pub(crate) objects: u64,
 }
 
-/// Restores the last backup that is not younger than `at` into the installation that `config` names. It must be empty,
-/// apart from its cluster key. The next start skips the ids that were used since the backup.
+/// Restores the latest backup made at or before `at` into the installation that `config` names. That
+/// installation must be empty, apart from its cluster key. The next start skips the ids that were used since
+/// the backup.
 pub(crate) async fn restore_all(
     config: &Config,
     at: Option<Timestamp>,

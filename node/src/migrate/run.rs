@@ -191,7 +191,8 @@ impl MigrationRun<'_> {
     async fn sync_metadata(&mut self) -> anyhow::Result<PassResult> {
         let (known, watcher) = (AtomicU64::new(0), self.watcher);
         let told_keys = |stand: &PassProgress| {
-            // The first pass of a run may be the rest of an earlier run's.
+            // The first pass of a run may only finish a pass of an earlier run, so the total is known only
+            // from the second pass on.
             let before = if stand.pass > 1 { known.load(Ordering::Relaxed) } else { 0 };
             watcher(MigrationProgress::Keys(*stand, (before >= stand.pairs).then_some(before)));
             known.fetch_max(stand.pairs, Ordering::Relaxed);
@@ -298,8 +299,8 @@ pub async fn undo(old: &Config) -> anyhow::Result<()> {
     outcome
 }
 
-/// Converts an error for the operator: without its kind if the text says what to do, with a hint if the run
-/// can be repeated.
+/// Converts an error for the operator. If its text already says what to do, the kind of error is omitted. If
+/// the run can be repeated, a hint says so.
 pub(super) fn into_anyhow(error: Error) -> anyhow::Error {
     match error {
         Error::Invalid(text) => anyhow::Error::msg(text),

@@ -125,7 +125,8 @@ impl Driver {
                 let step = self.session.handle(&line, &mut self.output);
                 let flow = self.take(step).await?;
                 if flow == Flow::Close {
-                    // Before the reply to QUIT: the client may log in at another node at once.
+                    // Unlocks before the reply to QUIT, because the client may log in at another node right
+                    // after the reply.
                     self.unlock().await;
                     return self.flush().await;
                 }
@@ -272,7 +273,7 @@ impl Driver {
         };
         match opened {
             Ok((opened, maildrop)) => {
-                // Never refused: the lock allows the account one connection.
+                // This is never refused, because the maildrop lock allows the account only one connection.
                 let _ = self.connection.count_for_account(opened.account.id);
                 self.opened = Some(opened);
                 self.session.login_succeeded(maildrop, &mut self.output);
@@ -363,7 +364,7 @@ impl Driver {
     }
 }
 
-/// Waits until the directory has changed; without a login, forever.
+/// Waits until the directory has changed. Before login it waits forever.
 async fn changed(changes: Option<&mut watch::Receiver<()>>) {
     if let Some(changes) = changes
         && changes.changed().await.is_ok()

@@ -49,7 +49,7 @@ impl Inbox {
         body_stream::begin(&message, 0..message.len(), budget).await
     }
 
-    /// Removes messages. Those that another client has already removed are no error.
+    /// Removes messages. It is not an error if another client has already removed some of them.
     pub(super) async fn remove(&self, messages: &UidSet) -> Result<()> {
         let deleted = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
         self.store.store_flags(self.account, self.mailbox, messages, &deleted, None).await?;

@@ -1,7 +1,7 @@
 //! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account in the whole cluster. It does not block IMAP
 //! sessions and deliveries; a POP3 session sees INBOX as it was at login.
 //!
-//! A set in memory excludes the other sessions of this node, a key in the store the other nodes.
+//! A set in memory excludes the other sessions of this node, and a key in the store excludes the other nodes.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -29,7 +29,8 @@ struct Inner {
 /// A held lock. If it is dropped without [`MaildropLock::release`], a task releases it.
 pub(super) struct MaildropLock(Option<LocalLock>);
 
-/// An account in this node's set. It outlives the stored lock, so that a late unlock never hits a newer session.
+/// An account's entry in this node's set of locks. It outlives the stored lock, so that a late unlock never
+/// releases the lock of a newer session.
 struct LocalLock {
     locks: Arc<Inner>,
     account: AccountId,
@@ -38,7 +39,7 @@ struct LocalLock {
 }
 
 impl MaildropLocks {
-    /// Returns the locks of the process with the heartbeat `holder`.
+    /// Creates the locks of this process. `holder` identifies the process's heartbeat.
     pub fn new(store: MailStore, holder: Incarnation, drain: Drain) -> Self {
         Self(Arc::new(Inner { held: Mutex::default(), store, holder, drain }))
     }
@@ -48,11 +49,13 @@ impl MaildropLocks {
         if !self.0.held.lock().insert(account) {
             return Ok(None);
         }
-        // Created before the commit, which may succeed even if it returns an error or is cancelled.
+        // The guard is created before the commit, which may succeed even if it returns an error or is
+        // cancelled.
         let mut lock = MaildropLock(Some(LocalLock { locks: Arc::clone(&self.0), account, is_stored: true }));
         match self.0.store.lock_maildrop(account, self.0.holder).await {
             Ok(true) => Ok(Some(lock)),
-            // People can read their mail while disks are full. The lock then holds on this node only.
+            // Users must be able to read their mail while disks are full. The lock then applies on this node
+            // only.
             Err(Error::DiskFull(_)) => {
                 lock.0.iter_mut().for_each(|local| local.is_stored = false);
                 Ok(Some(lock))

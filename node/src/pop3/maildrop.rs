@@ -52,12 +52,12 @@ impl Maildrop {
         self.remaining
     }
 
-    /// Returns the total size of these messages, in octets.
+    /// Returns the total size of the messages that are not marked as deleted, in octets.
     pub fn remaining_octets(&self) -> u64 {
         self.remaining_octets
     }
 
-    /// Formats both numbers for a reply.
+    /// Formats the number and total size of the remaining messages for a reply.
     pub fn summary(&self) -> impl std::fmt::Display + use<> {
         let (messages, octets) = (self.remaining, self.remaining_octets);
         let plural = if messages == 1 { "" } else { "s" };

@@ -19,7 +19,8 @@ use crate::host_records::HostRecords;
 use crate::http::{ApiState, RegionState, auth};
 use crate::jmap::JmapContext;
 
-/// Collects the state. `backup` accepts mail for the primary region, on a node in a backup region.
+/// Collects the state. On a node in a backup region, `backup` is the MX that accepts mail for the primary
+/// region.
 pub(super) fn api_state(
     config: &Config,
     runtime: &NodeContext,
@@ -55,7 +56,7 @@ pub(super) fn api_state(
         public_names: config.public_names(),
         public_addresses: config.outbound.public_addresses.clone(),
         host_records: HostRecords::of(config),
-        // A load balancer may listen on the usual port.
+        // Port 25 is always included, because a load balancer may listen there.
         mx_ports: config.smtp.mx.iter().map(SocketAddr::port).chain([25]).collect(),
         mail_services: config.mail_services(),
         has_client_setup: !config.public.https.is_empty(),
@@ -79,7 +80,8 @@ fn doctor(config: &Config, runtime: &NodeContext) -> Arc<Doctor> {
     Doctor::new(DoctorStore::new(runtime.stores.mail_db.clone()), settings, node, is_alone)
 }
 
-/// Starts the daily checks, which look at what the API shows. A backup region leaves them to the primary one.
+/// Starts the daily checks, which use the state of the admin API. A backup region leaves them to the primary
+/// region.
 pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<ApiState>) {
     if admin.region.backup.is_some() {
         return;

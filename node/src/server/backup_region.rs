@@ -58,7 +58,7 @@ impl BackupRegion {
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
-        // Only then it is known whether this node votes.
+        // Whether this node votes is known only once the group `config` is readable.
         if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
             return Ok(None);
         }
@@ -78,7 +78,7 @@ impl BackupRegion {
         let judge = listeners::judge(config, directory.clone())?;
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
-        // The primary region has the store for what is reported.
+        // Observations for reports are not recorded here, because their store is in the primary region.
         let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
         let milters = Milters::new(&config.filters.milter);
         let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
@@ -94,7 +94,7 @@ impl BackupRegion {
         Ok(Some(region))
     }
 
-    /// Opens the port of the admin API with the commands for regions. The others need all stores.
+    /// Opens the port of the admin API with only the routes for regions. The other routes need all stores.
     pub(super) fn open_api(&mut self, parts: &BackupParts<'_>) -> anyhow::Result<()> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let (cluster, backup) = (Some(Arc::clone(cluster)), Some(self.mx.clone()));
@@ -106,8 +106,8 @@ impl BackupRegion {
         Ok(())
     }
 
-    /// As [`Self::start`], at the first start in a backup region: first makes this node a learner of the directory,
-    /// for which the primary region must answer.
+    /// As [`Self::start`], for the first start in a backup region. It first makes this node a learner of the
+    /// directory, which needs the primary region to be available.
     pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         while parts.cluster.is_backup() {
             if let Err(error) = parts.cluster.replicate_directory().await {
@@ -142,7 +142,7 @@ impl BackupRegion {
         self.mx.primary().opened(stores.for_hand_over());
     }
 
-    /// Returns what is open already.
+    /// Returns the services that this backup region has already opened.
     pub(super) fn opened(&self) -> OpenedEarly {
         OpenedEarly { mx: self.mx.clone(), api: self.api.clone() }
     }
@@ -183,8 +183,8 @@ pub(super) async fn open_store(
     Ok(HoldingStore::new(database, bodies, queue))
 }
 
-/// Writes the replica of the directory to disk soon after each change, forever: a restart without the primary region
-/// reads it there.
+/// Writes the replica of the directory to disk soon after each change, forever. If the node restarts while
+/// the primary region is unavailable, it reads the replica from disk.
 async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     let mut persisted = None;
     loop {

@@ -7,7 +7,8 @@ use sterna_storage::bodies::{BodyStore, Bucket};
 
 use crate::config::{BodiesSection, Config};
 
-/// Opens it, without a request to a bucket. `is_alone`: no other node uses the metadata.
+/// Opens the configured storage without sending a request to the bucket. `is_alone` means that no other node
+/// uses the metadata.
 pub(crate) async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
     open_section(&config.bodies, &config.server.data, is_alone).await
 }
@@ -20,7 +21,8 @@ pub(crate) async fn open_own(config: &Config) -> Result<Option<Bucket>> {
     }
 }
 
-/// Opens the bucket or folder of the former primary region. `data`: data folder of one of its nodes.
+/// Opens the bucket or folder of the former primary region. `data` is the data folder of one of that region's
+/// nodes.
 pub(crate) async fn open_former(config: &Config, data: &Path) -> Result<Bucket> {
     open_section(config.standby.former_bodies.as_ref().unwrap_or(&config.bodies), data, false).await
 }

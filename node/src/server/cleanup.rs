@@ -19,7 +19,7 @@ use crate::limits;
 pub(crate) struct Retentions {
     /// Steps of messages.
     pub(crate) trace: Retention,
-    /// Changes of administrators and users.
+    /// Changes made by administrators and users.
     pub(crate) audit: Retention,
 }
 

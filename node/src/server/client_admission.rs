@@ -30,12 +30,13 @@ impl ClientAdmission {
         Self { connections, shared_sources, monitor, balancers, settings }
     }
 
-    /// Returns the limits of a listener, within those that all share.
+    /// Returns the limits of one listener, nested within the limit that all listeners share.
     pub(super) fn limits(&self, permits: &ConnectionLimits) -> ConnectionLimits {
         permits.with_shared_sources(Arc::clone(&self.shared_sources)).with_shared_total(&self.connections)
     }
 
-    /// Makes the listener of this port read PROXY headers, where they are configured, and watch addresses.
+    /// Makes the listener of this port read PROXY headers, where they are configured, and report client
+    /// addresses to the monitor.
     pub(super) fn apply(&self, listener: Listener, port: u16) -> Listener {
         let listener = listener.monitored_by(self.monitor.clone());
         match self.settings.applies_to(port) {

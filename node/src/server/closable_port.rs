@@ -24,7 +24,7 @@ pub(super) async fn serve<H, F>(
             () = listener.serve(drain.clone(), handler.clone()) => return,
             closed = is_open.wait_for(|is_open| !is_open) => if closed.is_err() { return },
         }
-        // The future that was dropped held the socket.
+        // `select!` has dropped the future that held the socket, so the port is closed now.
         tracing::warn!("mail cannot be stored, port 25 closed");
         listener = tokio::select! {
             () = drain.started() => return,
@@ -36,7 +36,7 @@ pub(super) async fn serve<H, F>(
 
 async fn reopen(bind: impl Fn() -> io::Result<Listener>, is_open: &mut watch::Receiver<bool>) -> Listener {
     loop {
-        // Without a sender the process is about to end.
+        // An error means that the sender is gone, which happens only when the process is about to end.
         let _ = is_open.wait_for(|is_open| *is_open).await;
         match bind() {
             Ok(listener) => return listener,

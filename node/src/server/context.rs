@@ -17,7 +17,7 @@ use crate::backups::BackupService;
 use crate::cluster::ClusterNode;
 use crate::web_push::PushClient;
 
-/// What sessions need that use no stores of this node.
+/// Resources for sessions that use none of this node's stores.
 #[derive(Clone)]
 pub struct SessionResources {
     /// Certificates for TLS.
@@ -35,7 +35,7 @@ pub struct SessionResources {
 pub struct NodeContext {
     /// The stores.
     pub stores: Stores,
-    /// Accepts messages. A node has only one: it hands new queue entries to the worker.
+    /// Accepts messages. A node has only one `Deliverer`, because it hands new queue entries to the worker.
     pub deliverer: Deliverer,
     /// Checks logins.
     pub authenticator: Authenticator,

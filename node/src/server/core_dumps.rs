@@ -1,8 +1,9 @@
-//! Core dumps contain keys, passwords and mail.
+//! Disables core dumps, because they would contain keys, passwords and mail.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Prevents core dumps of this process. The hard limit stays, so that `prlimit` can allow one to find a fault.
+/// Prevents core dumps of this process. The hard limit stays, so that `prlimit` can allow a core dump again
+/// for debugging.
 pub(super) fn prevent() {
     let maximum = getrlimit(Resource::Core).maximum;
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum }) {

@@ -1,5 +1,5 @@
-//! Mail that this node held while its region was a backup one: after its region has become the primary one, the node
-//! hands it over to its own stores.
+//! Hands over the mail that this node held while its region was a backup region. Once the region has become
+//! the primary one, that mail goes to the node's own stores.
 
 use sterna_gateway::backup::{BackupMx, HoldingStore, Primary};
 use sterna_storage::Result;
@@ -11,7 +11,7 @@ use super::context::NodeContext;
 use crate::config::Config;
 use crate::limits;
 
-/// Hands over what the holding store still has, in the background. Does nothing if there is none.
+/// Hands over what the holding store still has, in the background. Does nothing if there is no holding store.
 pub(super) async fn hand_over(
     config: &Config,
     runtime: &NodeContext,
@@ -40,8 +40,8 @@ pub(super) async fn hand_over(
     Ok(())
 }
 
-/// Records which messages this node has held. The former primary region may have them too, if it was cut off during their
-/// hand-over: `sterna region merge` must not add them again.
+/// Records which messages this node has held. The former primary region may have them too, if it was cut off
+/// during their hand-over, and `sterna region merge` must not add them again.
 async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     let mut after = None;
     loop {
@@ -52,7 +52,7 @@ async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     }
 }
 
-/// Waits until only messages are left that the stores refuse. Returns whether there are none.
+/// Waits until the holding store contains only messages that the stores refuse. Returns whether it is empty.
 async fn emptied(mx: &BackupMx) -> bool {
     loop {
         match mx.store().counts().await {

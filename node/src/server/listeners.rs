@@ -44,7 +44,7 @@ use crate::pop3;
 use crate::pop3::lock::MaildropLocks;
 use crate::tls_policy::{self, PolicySource};
 
-/// Names of SMTP in TLS handshakes (ALPN). None is registered; Exim uses these.
+/// Names of SMTP in TLS handshakes (ALPN). No name is registered for SMTP; Exim uses these two.
 const SMTP_PROTOCOLS: &[&str] = &["smtp", "esmtp"];
 
 const BUSY_SMTP: &[u8] = b"421 4.3.2 Too many connections, try again later\r\n";
@@ -111,7 +111,7 @@ pub(super) fn bind_mx(
     Ok(ports.bound)
 }
 
-/// Binds the port of the admin API, which begins with the routes for regions.
+/// Binds the port of the admin API, which at first serves only the routes for regions.
 pub(super) fn bind_early_api(
     config: &Config,
     sessions: &SessionResources,
@@ -206,7 +206,8 @@ impl Ports {
         let mut connections = ConnectionLimits::new(total, per_source);
         connections = match entrance.for_users {
             true => self.clients.limits(&connections),
-            // Any program on this machine can connect, and must not keep administrators out.
+            // Any program on this machine can connect. It must not be able to lock administrators out by
+            // using up the connections.
             false => connections.replacing_in_source(),
         };
         let (mut listener, address) = listen(address, entrance, &connections)?;
@@ -285,7 +286,7 @@ fn bind_smtp(
     Ok(users)
 }
 
-/// Creates what judges mail from other servers.
+/// Creates the `Judge`, which checks mail from other servers.
 pub(super) fn judge(config: &Config, directory: Directory) -> anyhow::Result<Judge> {
     let dns = DnsConfig { retries: 1, ..config.dns.dns_config(&config.outbound) };
     let mut names = config.public_names();
@@ -444,7 +445,8 @@ fn bind_managesieve(config: &Config, runtime: &NodeContext, ports: &mut Ports) -
     let added = ports
         .add(&section.listen, entrance, move |connection| managesieve::serve(connection, context.clone()));
     match added {
-        // Earlier releases left this port to others, and their settings must go on working.
+        // Earlier releases did not use this port, so another program may have it. Configurations from those
+        // releases must keep working.
         Err(error) if *section == ManageSieveSection::default() && is_in_use(&error) => {
             tracing::warn!("ManageSieve is off, another program uses its port: set managesieve.listen");
             Ok(())

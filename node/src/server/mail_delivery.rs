@@ -1,4 +1,4 @@
-//! Creates what delivers mail: to local mailboxes, and from the queue to other servers.
+//! Creates the components that deliver mail: to local mailboxes, and from the queue to other servers.
 
 use sterna_gateway::dns::Resolver;
 use sterna_gateway::mta_sts::StsPolicies;
@@ -16,7 +16,8 @@ use crate::list_pages;
 /// Port of the hosts that publish TLS policies.
 const HTTPS_PORT: u16 = 443;
 
-/// Creates what runs mail filter scripts, and sends messages of this server to its users.
+/// Creates the `MailFilter`, which runs mail filter scripts and sends this server's own messages to its
+/// users.
 pub(super) fn mail_filter(config: &Config, runtime: &NodeContext) -> MailFilter {
     let Stores { directory, mail, .. } = runtime.stores.clone();
     MailFilter::new(directory, mail, runtime.deliverer.clone(), config.host_name())
@@ -29,7 +30,8 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
     if config.outbound.dane {
         outbound.follow_tlsa_records(resolver.clone());
         let outbound = outbound.clone();
-        // Warns now, not with the first message.
+        // Checks now whether DANE can be used, so that a warning is logged at the start and not with the
+        // first message.
         runtime.drain.spawn(async move {
             outbound.follows_tlsa_records().await;
         });
@@ -60,7 +62,7 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
     Ok(Worker::new(parts, &config.queue.worker_config()))
 }
 
-/// Creates what sends reports to other domains.
+/// Creates the sender of reports to other domains.
 pub(super) fn report_sender(config: &Config, runtime: &NodeContext) -> anyhow::Result<ReportSender> {
     Ok(ReportSender {
         observer: runtime.observer.clone(),

@@ -37,8 +37,8 @@ pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, st
     });
 }
 
-/// Returns the time by the store's clock if this node is the first one today. A node whose own clock is ahead must not
-/// delete new messages.
+/// Claims today's upkeep. Returns the time by the store clock, or `None` if another run has claimed it
+/// already. The store clock is used so that a node with a fast clock does not delete new messages.
 async fn begin_day(database: &Database) -> Result<Option<Timestamp>> {
     let begin = database.run(async |tx| {
         let now = tx.now().await?;

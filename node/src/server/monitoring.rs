@@ -15,7 +15,7 @@ use crate::{http, limits};
 /// The open monitoring ports.
 pub(super) struct MonitoringPorts {
     drain: Drain,
-    /// `None` without a port: then nothing is recorded.
+    /// `None` if no port is configured; then no metrics are recorded.
     metrics: Option<MetricsExporter>,
 }
 

@@ -40,7 +40,7 @@ use crate::{cluster_key, data_folder, metrics};
 /// A running node.
 pub struct Node {
     runtime: NodeContext,
-    /// In a backup region.
+    /// The backup MX, if this node is in a backup region.
     backup: Option<BackupRegion>,
     workers: Workers,
     signals: Signals,
@@ -207,7 +207,8 @@ impl NodeStart<'_> {
         listeners::serve(ports, &runtime.drain);
         match &backup {
             Some(backup) => backup.connect(&runtime.stores),
-            // The queue belongs to the primary region: no report leaves a backup region.
+            // Only a node of the primary region works on the queue, so a backup region sends no delivery
+            // reports.
             None => {
                 formerly_held::hand_over(config, &runtime, &workers.tasks)
                     .await
@@ -272,7 +273,8 @@ impl NodeStart<'_> {
         cluster.as_ref().map(|cluster| BackupParts { config, cluster, sessions, clients })
     }
 
-    /// Opens the stores, and starts the backup MX if `may_be_backup` and this node turns out to be one.
+    /// Opens the stores, and starts the backup MX if `may_be_backup` and this node turns out to be in a
+    /// backup region.
     async fn open_stores(&self, may_be_backup: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
         let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
         self.sessions.health.set_startup_phase("opening the stores");

@@ -1,5 +1,5 @@
-//! The open-file limit. Each connection and each open file needs a descriptor, so connections get fewer than
-//! the system allows: the stores can always open their files.
+//! The open-file limit. Each connection and each open file needs a descriptor, so connections are limited to
+//! fewer descriptors than the system allows. The stores can then always open their files.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sterna_gateway::limits::OUTBOUND_IDLE_CONNECTIONS;
@@ -39,7 +39,8 @@ pub(crate) fn connection_limit(config: &Config) -> usize {
 
 /// Returns what remains for clients after the share of the stores, outbound deliveries and the admin API.
 fn left_for_connections(allowed: usize, outbound: usize) -> usize {
-    // With a very low limit, half of it stays reserved so that both sides keep working.
+    // With a very low limit, only half of it is reserved, so that both the stores and the clients keep
+    // working.
     let reserved = DESCRIPTORS_RESERVED.saturating_add(outbound).min(allowed / 2);
     allowed - reserved
 }

@@ -1,6 +1,6 @@
-//! Readiness: whether the node accepts clients, and if not, why. It follows from the phase of the process,
-//! from what it knows of itself as a cluster node, and from the last answer to a commit: reads succeed also
-//! where nothing can be written.
+//! Readiness: whether the node accepts clients, and if not, why. It depends on the phase of the process, on
+//! its state as a cluster node, and on when a commit was last answered. Commits are checked because reads can
+//! succeed even when nothing can be written.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -37,7 +37,7 @@ impl Default for Inner {
 /// Phase of the process.
 #[derive(Debug)]
 enum Phase {
-    /// With what the start is doing or waiting for.
+    /// The node is starting. The text says what it is doing or waiting for.
     Starting(Cow<'static, str>),
     Serving,
     ShuttingDown,
@@ -63,8 +63,8 @@ pub struct ClusterHealth {
 }
 
 impl Readiness {
-    /// States what the start is doing or waiting for: the reason that `/health/ready` gives until the node
-    /// serves.
+    /// Records what the starting node is doing or waiting for. `/health/ready` gives this text as its reason
+    /// until the node serves.
     pub fn set_startup_phase(&self, text: impl Into<Cow<'static, str>>) {
         let mut phase = self.inner.phase.lock();
         if let Phase::Starting(current) = &mut *phase {
@@ -77,7 +77,7 @@ impl Readiness {
         *self.inner.phase.lock() = Phase::Serving;
     }
 
-    /// Ends the readiness for good. To be called before the listeners close.
+    /// Marks the node as not ready, permanently. Call it before the listeners close.
     pub fn shutting_down(&self) {
         *self.inner.phase.lock() = Phase::ShuttingDown;
     }
@@ -110,8 +110,8 @@ impl Readiness {
         self.inner.is_mx_open.subscribe()
     }
 
-    /// Keeps the readiness current, forever: commits to `database`, the one with the mail, if nothing else did
-    /// for a while. Logs changes, and decides whether port 25 is open.
+    /// Keeps the readiness current, forever. Makes a probe commit to `database`, the mail database, if no
+    /// commit was answered for a while. Logs changes of the readiness, and decides whether port 25 is open.
     pub async fn watch(self, database: Database) {
         let commits = self.inner.commits.get_or_init(|| database.commit_activity()).clone();
         let mut was_ready = true;
@@ -132,7 +132,8 @@ impl Readiness {
     }
 
     fn log_change(&self, was_ready: bool) -> bool {
-        // The start and the shutdown have log lines of their own, and say nothing about the storage.
+        // Start and shutdown have log lines of their own. Being not ready in those phases says nothing about
+        // the storage.
         if !matches!(*self.inner.phase.lock(), Phase::Serving) {
             return was_ready;
         }
@@ -165,7 +166,7 @@ fn commit_obstacle(silence: Duration) -> Option<Cow<'static, str>> {
     (silence >= limits::COMMIT_ANSWER_TIMEOUT).then(text)
 }
 
-/// Returns the reason of a node that waits for a Raft group.
+/// Returns the text that explains that the node waits for a Raft group.
 pub fn no_quorum(group: &str) -> String {
     format!("waiting for a quorum of the Raft group {group}")
 }

@@ -57,7 +57,7 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
         AccountAfterLoss::Intact => return Ok(()),
         AccountAfterLoss::Deleted => {
             tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
-            // The directory may have lost the release of a hold too.
+            // The directory may also have lost the release of a legal hold, which would block the deletion.
             match stores.directory.mark_held(account.id, false).await {
                 Ok(()) => stores.directory.delete_account(account.id).await,
                 failed => failed,

@@ -1,4 +1,5 @@
-//! Merges into this installation what a former primary region has accepted alone after this region was promoted.
+//! Merges into this installation the mail that only the former primary region accepted after this region was
+//! promoted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -45,8 +46,9 @@ impl RegionMerge {
         Self(Arc::new(Inner { config, stores, cluster, trace, running: Mutex::default() }))
     }
 
-    /// Merges what the stopped node with the data folder `data` has. Can be repeated. `Invalid` if that is no node of a
-    /// former primary region. `is_dry_run`: counts only. `progress` receives the number of messages compared.
+    /// Merges the mail of the stopped node with the data folder `data`. Can be repeated. Fails with `Invalid`
+    /// if that node is not from a former primary region. With `is_dry_run` it only counts. `progress`
+    /// receives the number of messages compared.
     pub(crate) async fn run(
         &self,
         data: &Path,
@@ -102,7 +104,7 @@ impl RegionMerge {
         report: &mut MergeReport,
     ) -> Result<()> {
         let received = match merge.count(old.id).await {
-            // It was being created or deleted when the node stopped.
+            // The account was being created or deleted when the node stopped.
             Err(Error::NotFound(_)) => 0,
             received => received?,
         };

@@ -57,8 +57,8 @@ impl Stores {
         let settings = QueueConfig { single_node: is_alone, ..QueueConfig::default() };
         let queue =
             Queue::open(database.clone(), bodies.clone(), settings).await.context("opening the queue")?;
-        // The queue has registered this process by now. A migration that did not see the registration had set
-        // its mark before, so the mark is read again.
+        // The queue has registered this process by now. A migration that started too early to see the
+        // registration has already set its mark, so the mark is checked again here.
         refuse_to_serve(&database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);

@@ -66,7 +66,7 @@ impl SpanExport {
     /// Sends what is left, unless the collector is unavailable.
     pub async fn stop(self) {
         let stop = move || self.0.shutdown_with_timeout(OTLP_SHUTDOWN_TIMEOUT);
-        // A collector that is unavailable was logged when it became so.
+        // Errors are ignored: an unavailable collector was already logged when it became unavailable.
         let _ = tokio::time::timeout(
             OTLP_SHUTDOWN_TIMEOUT + Duration::from_secs(1),
             tokio::task::spawn_blocking(stop),
@@ -75,7 +75,7 @@ impl SpanExport {
     }
 }
 
-/// The collector. The thread that exports has no runtime, so requests run in that of the server.
+/// The collector. The exporting thread has no async runtime, so requests run in the server's runtime.
 #[derive(Debug)]
 struct Collector {
     client: reqwest::Client,

@@ -53,7 +53,8 @@ mod tests {
     fn query_for_disabled_level_loses_no_line() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         let lines = fmt::layer().with_writer(file.reopen().expect("writable"));
-        // With a directive for a span, queries reach the filter, as those of the crate `log` do.
+        // If the filter has a directive for a span, queries such as `enabled!` reach it, as queries from the
+        // crate `log` do.
         let filter = asked_each_time(filter("info,[absent]=debug").expect("valid"));
         assert_eq!(filter.max_level_hint(), Some(LevelFilter::DEBUG));
         tracing::subscriber::with_default(

@@ -1,4 +1,4 @@
-//! What the process says about its work: log lines, and spans for an OpenTelemetry collector, if there is one.
+//! Telemetry of the process: log lines, and spans for an OpenTelemetry collector if one is configured.
 
 mod export;
 mod lines;

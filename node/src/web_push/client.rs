@@ -33,7 +33,7 @@ pub(crate) enum PushError {
     Failed {
         /// Text for the log, without the URL.
         reason: String,
-        /// How long the service wants no further request.
+        /// How long the service asks to wait before the next request.
         retry_after: Option<Duration>,
     },
 }
@@ -88,7 +88,7 @@ impl PushClient {
         Ok(Self { client, resolver, requests: Arc::new(Semaphore::new(limits::PUSH_CONCURRENT_REQUESTS)) })
     }
 
-    /// Says why messages could not be sent to a URL, without connecting to it.
+    /// Checks whether messages may be sent to a URL, without connecting to it. The error says why not.
     pub(crate) async fn check(&self, url: &str) -> Result<(), &'static str> {
         let url = self.resolver.destinations.parse(url)?;
         let Some(name) = url.domain() else { return Ok(()) };

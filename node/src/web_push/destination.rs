@@ -52,7 +52,7 @@ impl Destinations {
     fn is_public(&self, address: IpAddr) -> bool {
         if let IpAddr::V6(address) = address.to_canonical() {
             match address.segments() {
-                // NAT64 leads to the IPv4 address at the end (RFC 6052).
+                // A NAT64 address leads to the IPv4 address in its last 32 bits (RFC 6052).
                 [0x64, 0xff9b, 0, 0, 0, 0, ..] => {
                     return self.is_public(Ipv4Addr::from(address.to_bits() as u32).into());
                 }
@@ -83,7 +83,8 @@ impl Destinations {
     }
 }
 
-/// The same for unknown names and private addresses, so that users learn nothing about internal names.
+/// The error text for both unknown names and private addresses, so that users learn nothing about internal
+/// names.
 pub(super) const NO_ADDRESS: &str = "the host of the URL has no public address";
 
 #[cfg(test)]

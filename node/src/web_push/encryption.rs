@@ -6,7 +6,8 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// Longest message: with header, delimiter and tag it has the 4096 octets that each push service accepts.
+/// Maximum length of a message. With header, delimiter and tag it makes 4096 octets, which every push service
+/// accepts.
 pub(crate) const PLAINTEXT_OCTETS: usize = 3993;
 const RECORD_OCTETS: u32 = 4096;
 /// A point of P-256 in uncompressed form.
@@ -17,7 +18,8 @@ const DELIMITER: u8 = 2;
 /// The client's public key and authentication secret.
 pub(super) type Keys = (Vec<u8>, [u8; 16]);
 
-/// Reads both from base64url, with or without padding. `None` unless messages can be encrypted for them.
+/// Decodes the public key and the secret from base64url, with or without padding. Returns `None` if they
+/// cannot be used to encrypt messages.
 pub(crate) fn parse_keys(public_key: &str, secret: &str) -> Option<Keys> {
     let decode = |text: &str| URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok();
     let keys: Keys = (decode(public_key)?, decode(secret)?.try_into().ok()?);

@@ -283,7 +283,7 @@ pub struct DnsRecord {
 }
 
 impl DnsRecord {
-    /// Creates one without a note, and splits its value into fields.
+    /// Creates a record without a note, and splits its value into fields.
     pub fn new(name: String, kind: &str, value: String, required: bool) -> Self {
         let has_target = ["MX", "SRV", "CNAME", "PTR"].contains(&kind);
         let mut parts: Vec<&str> = value.split(' ').filter(|_| has_target).collect();

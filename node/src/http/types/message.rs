@@ -1,5 +1,5 @@
-//! Messages with their text, in both directions. A request or response has any number of them: for each a
-//! line of JSON, then its text.
+//! Messages with their text, as they are uploaded and downloaded. A request or response contains any number
+//! of messages. Each consists of a line of JSON, followed by the message's text.
 
 use std::fmt::Write as _;
 
@@ -135,8 +135,8 @@ pub fn flag_names(flags: &Flags) -> Vec<String> {
     system.chain(flags.keywords.iter().map(|keyword| keyword.as_str())).map(str::to_owned).collect()
 }
 
-/// Returns the flags with these names, and the names that are no valid keywords. Ignores unknown system
-/// flags, which only their server understands.
+/// Returns the flags with these names, and the names that are not valid keywords. Ignores unknown system
+/// flags, because only the server that defined them understands them.
 pub fn parse_flags<'a>(names: impl IntoIterator<Item = &'a str>) -> (Flags, Vec<&'a str>) {
     let (mut flags, mut invalid) = (Flags { system: SystemFlags::EMPTY, ..Flags::default() }, Vec::new());
     for name in names {

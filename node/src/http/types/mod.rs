@@ -1,5 +1,5 @@
-//! JSON types of the API. No response contains a secret, except for one that was just created. Octets and milliseconds
-//! are numbers.
+//! JSON types of the API. No response contains a secret, unless the request has just created that secret.
+//! Octets and milliseconds are numbers.
 
 mod account;
 mod alias;

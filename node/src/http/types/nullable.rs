@@ -1,4 +1,4 @@
-//! Serde functions for the fields of a change: `null` removes a value, an absent field keeps it.
+//! Serde functions for the fields of an update request: `null` removes a value, and an absent field keeps it.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

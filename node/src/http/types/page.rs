@@ -1,4 +1,4 @@
-//! Lists in pages.
+//! Pagination of lists.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

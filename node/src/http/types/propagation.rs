@@ -1,4 +1,4 @@
-//! On which nodes of a cluster a directory change is applied.
+//! Reports which nodes of a cluster have applied a directory change.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ pub struct PendingNodeView {
 }
 
 impl PropagationView {
-    /// Formats the result for people.
+    /// Formats the result as a human-readable sentence.
     pub fn sentence(&self) -> String {
         let reasons: Vec<&str> = self.not_yet.iter().map(|one| one.reason.as_str()).collect();
         let colon = if reasons.is_empty() { "" } else { ": " };

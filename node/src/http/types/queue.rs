@@ -104,7 +104,7 @@ impl QueueQuery {
             && self.state.is_none()
     }
 
-    /// Returns whether the envelope decides.
+    /// Returns whether the filter has a condition that needs the message's envelope.
     pub fn needs_envelope(&self) -> bool {
         [&self.sender, &self.recipient, &self.destination, &self.error].into_iter().any(Option::is_some)
     }

@@ -11,7 +11,7 @@ use sterna_storage::types::DomainName;
 
 use super::TypedAddress;
 
-/// Port of mail servers, used if none is given.
+/// The SMTP port, used if the target names no port.
 const SMTP_PORT: u16 = 25;
 
 /// The server that has the mailboxes of a domain: `HOST` or `HOST:PORT`, with an IPv6 address in brackets.

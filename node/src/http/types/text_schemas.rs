@@ -1,10 +1,11 @@
-//! Schemas of texts in the OpenAPI document, for types that have none of their own: `#[schemars(with = "AddressText")]`.
+//! Schemas of strings in the OpenAPI document, for types that have no schema of their own. Usage:
+//! `#[schemars(with = "AddressText")]`.
 
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-/// Declares types that stand for a text with these properties.
+/// Declares marker types, each with the schema of a string that has the given properties.
 macro_rules! texts {
     ($($(#[$comment:meta])* $name:ident { $($property:tt)* })*) => {$(
         $(#[$comment])*

@@ -1,4 +1,4 @@
-//! What has happened to a message.
+//! The message trace: what has happened to a message.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Addresses that people or their programs type.
+//! Addresses as users or their programs enter them.
 
 use std::cmp::Ordering;
 use std::fmt;

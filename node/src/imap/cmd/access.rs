@@ -27,15 +27,15 @@ impl FoundMailbox {
         MailboxKey { account: self.path.account, mailbox: self.mailbox.id }
     }
 
-    /// Whether the user has `\Seen` flags of its own there.
+    /// Whether the user has separate, per-user `\Seen` flags in this mailbox.
     pub(super) fn has_own_seen(&self) -> bool {
         self.path.allows_own_seen() && self.rights.contains(Rights::SEEN)
     }
 }
 
 impl CommandContext<'_> {
-    /// Decodes a mailbox name and finds its account. A trailing separator is dropped: clients write it when they create
-    /// a mailbox for inferiors (RFC 9051 §6.3.4).
+    /// Decodes a mailbox name and finds its account. A trailing separator is dropped: clients append it when
+    /// they create a mailbox that is to contain other mailboxes (RFC 9051 §6.3.4).
     pub(super) async fn path(&self, raw: &[u8]) -> CommandResult<MailboxPath> {
         let invalid = |why: String| StatusResponse::no("CANNOT", why);
         let text = mailbox_name::decode(raw, self.session.enabled.names())
@@ -49,7 +49,8 @@ impl CommandContext<'_> {
             Some(address) => self.context.directory.account_by_address(&address).await?,
             None => None,
         };
-        // Each mailbox has a single name: below the root of its kind, or without a root if it is the user's own.
+        // Each mailbox has only one valid name. A mailbox of another account is below the root for that kind
+        // of account, and the user's own mailboxes are below no root.
         let is_right = |owner: &Arc<Account>| {
             owner.id != self.user() && !name.is_empty() && text.starts_with(root(owner))
         };
@@ -69,8 +70,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Returns the user's rights on a mailbox. Fails if one of `needed` is missing, without disclosing whether a mailbox
-    /// exists that the user may not see (RFC 4314 §6).
+    /// Returns the user's rights on a mailbox. Fails if one of `needed` is missing. If the user may not see
+    /// the mailbox, the error does not disclose whether it exists (RFC 4314 §6).
     pub(super) async fn check_rights(&self, path: &MailboxPath, needed: Rights) -> CommandResult<Rights> {
         let rights = self.context.store.rights(self.user(), path.account, &path.name).await?;
         if rights.contains(needed) {
@@ -92,7 +93,8 @@ impl CommandContext<'_> {
         Ok(FoundMailbox { path, mailbox, rights })
     }
 
-    /// Opens a mailbox as the user sees it: in those of other users with `\Seen` flags of its own, if it may set them.
+    /// Opens a mailbox as the user sees it. In a mailbox of another user, the view has per-user `\Seen` flags
+    /// if the user has the right to set them.
     pub(super) async fn open_view(&self, found: &FoundMailbox) -> Result<UserView> {
         let (store, mailbox) = (&self.context.store, found.key());
         match found.has_own_seen() {
@@ -101,7 +103,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Finds the mailbox to which messages are added. `NO [TRYCREATE]` if the client could create it (RFC 9051 §6.4.7).
+    /// Finds the mailbox to which messages are added. Fails with `NO [TRYCREATE]` if it is missing and the
+    /// client could create it (RFC 9051 §6.4.7).
     pub(super) async fn find_target(&self, raw: &[u8]) -> CommandResult<FoundMailbox> {
         let path = self.path(raw).await?;
         let rights = self.check_rights(&path, Rights::INSERT).await?;
@@ -145,7 +148,7 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Returns an account, which may not be the user's.
+    /// Returns an account, which can be the user's own or another one.
     pub(super) async fn account_by_id(&self, account: AccountId) -> Result<Arc<Account>> {
         if account == self.user() {
             return Ok(Arc::clone(self.session.account()));

@@ -1,6 +1,6 @@
-//! SETACL, DELETEACL, GETACL, LISTRIGHTS and MYRIGHTS (RFC 4314 §3). Identifiers are addresses and `anyone`: all
-//! accounts of the owner's domain. An entry with `-` before the identifier takes rights away. The owner always has all
-//! rights.
+//! SETACL, DELETEACL, GETACL, LISTRIGHTS and MYRIGHTS (RFC 4314 §3). An identifier is an address or `anyone`,
+//! which means all accounts of the owner's domain. An entry with `-` before the identifier takes rights away.
+//! The owner always has all rights.
 
 use std::fmt;
 
@@ -118,7 +118,7 @@ pub(super) async fn get(call: &mut CommandContext<'_>, raw: &[u8]) -> CommandRes
     Ok(StatusResponse::ok("GETACL completed"))
 }
 
-/// Returns the identifier of a grantee; none for an account that was deleted.
+/// Returns the identifier of a grantee; `None` if its account was deleted.
 async fn identifier(call: &CommandContext<'_>, grantee: Grantee) -> CommandResult<Option<String>> {
     Ok(match grantee {
         Grantee::Domain => Some(ANYONE.to_owned()),

@@ -24,7 +24,7 @@ pub(crate) struct AppendTarget {
     target: own_seen::Target,
     /// Flags that the user may set there.
     flags: FlagMask,
-    /// Whether it is the Sent of a shared mailbox.
+    /// Whether the target is the Sent folder of a shared mailbox.
     is_shared_sent: bool,
     /// The message of the open mailbox that is replaced.
     replaces: Option<Uid>,
@@ -48,7 +48,7 @@ pub(crate) async fn admit(
     if replaces.is_some() && account != call.account() {
         return Err(StatusResponse::no("CANNOT", "REPLACE works within one account").into());
     }
-    // Of a message with several parts, the size is known only later.
+    // The size of a message that consists of several parts (CATENATE) is known only later.
     let announced = literal.map_or(0, |literal| literal.octets);
     if announced > call.context.config.append_limit_octets {
         return Err(StatusResponse::no("TOOBIG", "The message is larger than the server takes").into());
@@ -90,7 +90,8 @@ fn replaced_uid(call: &mut CommandContext<'_>, replaced: Replaced) -> CommandRes
     }
 }
 
-/// Writes the body of a message, so that it need not stay in memory until the last one has arrived.
+/// Writes the body of a message to the store, so that it need not stay in memory until the command's last
+/// message has arrived.
 pub(crate) async fn stage(
     call: &mut CommandContext<'_>,
     target: AppendTarget,
@@ -125,7 +126,7 @@ pub(crate) async fn run(
     let seen = if target.has_own_seen { own_seen::take_seen(&mut messages) } else { Vec::new() };
     let limits = call.quota_of(account).await?;
     let store = &call.context.store;
-    // From here on the server is responsible for the messages: what these return is durable.
+    // From here on the server is responsible for the messages: they are durable when these calls return.
     let appended = match (replaces, messages.pop()) {
         (Some(uid), Some(message)) => {
             let open = call.session.selected().mailbox;
@@ -138,10 +139,10 @@ pub(crate) async fn run(
     };
     let seen = seen.iter().filter_map(|at| appended.uids.get(*at).copied()).collect();
     own_seen::mark(call, target, &seen).await;
-    // A set in the order of the messages; UIDs always ascend.
+    // APPENDUID lists the UIDs in the order of the messages, which is always ascending.
     let code = format!("APPENDUID {} {}", appended.uid_validity, sequences(&appended.uids));
     if replaces.is_some() {
-        // RFC 8508 §4.3: before the EXPUNGE response.
+        // RFC 8508 §4.3: APPENDUID is sent before the EXPUNGE response.
         writer::text(call.out.buffer, format_args!("* OK [{code}] Replacement stored\r\n"));
         call.try_refresh_and_send(Expunges::Send).await?;
         return Ok(call.after_expunge("REPLACE completed"));

@@ -1,4 +1,4 @@
-//! Parts of messages that APPEND with CATENATE names by URLs (RFC 4469, RFC 5092).
+//! Resolves the URLs by which APPEND with CATENATE refers to parts of stored messages (RFC 4469, RFC 5092).
 
 use std::num::{NonZeroU32, NonZeroU64};
 
@@ -61,7 +61,7 @@ impl FoundPart {
     }
 }
 
-/// Finds what a URL names. `NO [BADURL …]` if there is no such part, or the user may not read it.
+/// Finds what a URL names. Fails with `NO [BADURL …]` if there is no such part, or the user may not read it.
 pub(crate) async fn find(call: &mut CommandContext<'_>, url: &str) -> CommandResult<FoundPart> {
     let bad_url = || {
         let shown: String =
@@ -157,7 +157,7 @@ fn value_of<'p>(parameter: &'p str, name: &str) -> Option<&'p str> {
     found.eq_ignore_ascii_case(name).then_some(value)
 }
 
-/// Replaces `%20` and the like.
+/// Decodes percent-encoding, such as `%20`.
 fn decoded(text: &str) -> Option<String> {
     let mut pieces = text.split('%');
     let mut octets = pieces.next()?.as_bytes().to_vec();

@@ -1,4 +1,5 @@
-//! Returns the columns that a command needs: from the node's cache, completed from records and summaries.
+//! Loads the columns that a command needs. They come from the node's cache; missing messages are added from
+//! their records and summaries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,15 +17,16 @@ use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
-/// A command extends a cached column only if it needs at least one in this many of its messages: extending copies it.
+/// Extending a cached column copies it. A command therefore extends it only if the command needs at least
+/// 1/`MIN_SHARE` as many messages as the column contains.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Coverage {
-    /// They have every wanted message that still exists. Fails if memory is short.
+    /// The columns contain every wanted message that still exists. Loading fails if memory is short.
     Whole,
-    /// They have as many as fit into the cache and into free memory.
+    /// The columns contain as many messages as fit into the cache and into free memory.
     BestEffort,
 }
 
@@ -46,7 +48,8 @@ struct Extension {
 }
 
 impl ColumnLoader<'_> {
-    /// Returns a column of each kind, and the memory that new ones take. Reports the progress to the client of `call`.
+    /// Returns a column of each kind, and the memory reservation for newly built columns. Reports the
+    /// progress to the client of `call`.
     pub(super) async fn load(
         &self,
         mut call: Option<&mut CommandContext<'_>>,
@@ -128,7 +131,8 @@ impl ColumnLoader<'_> {
         }
         let mut parsed = Vec::with_capacity(stored.len());
         for (message, record, summary) in &stored {
-            // Data already in memory is never waited for, so yield to the node's other sessions here.
+            // Reading data that is already in memory never yields, so yield to the node's other sessions
+            // here.
             tokio::task::consume_budget().await;
             parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
         }
@@ -180,13 +184,13 @@ impl ColumnLoader<'_> {
 }
 
 impl Extension {
-    /// Returns the memory that is needed while the merged column is built, beside the cached one.
+    /// Returns the memory that building the merged column needs in addition to the cached column.
     fn peak_octets(&self) -> usize {
         let sorting = (self.base.len() + self.added.len()) * 5 * size_of::<u32>();
         if self.added.len() == 0 { 0 } else { self.base.octets() + 2 * self.added.octets() + sorting }
     }
 
-    /// Whether the merged column may not fit into the cache after another batch.
+    /// Whether another batch could make the merged column too large for the cache.
     fn is_full(&self) -> bool {
         self.base.octets() + self.added.octets() > limits::IMAP_COLUMN_OCTETS / 4 * 3
     }
@@ -200,7 +204,7 @@ pub(super) async fn grow(held: &mut Reservation, octets: usize) -> CommandResult
         .map_err(|_| StatusResponse::short_of_memory())?)
 }
 
-/// Computes something for this many messages: for many on a thread of its own.
+/// Runs `compute`: directly for few messages, in the blocking pool for many.
 pub(super) async fn offloaded<T: Send + 'static>(
     messages: usize,
     compute: impl FnOnce() -> T + Send + 'static,

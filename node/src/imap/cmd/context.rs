@@ -71,7 +71,7 @@ impl CommandContext<'_> {
         self.refresh_and_send_with(expunges, true).await
     }
 
-    /// As [`Self::refresh_and_send`], without what the client has excluded by NOTIFY.
+    /// As [`Self::refresh_and_send`], but omits the changes that the client has excluded with NOTIFY.
     pub(crate) async fn refresh_and_send_wanted(&mut self, expunges: Expunges) -> CommandResult<()> {
         match self.session.wants_updates() {
             true => self.refresh_and_send_with(expunges, self.session.wants_flags()).await,
@@ -140,7 +140,8 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Finds out which messages below `uid_next` are recent in this session. EXAMINE only looks.
+    /// Finds out which messages below `uid_next` are recent in this session. After EXAMINE, the messages stay
+    /// recent for other sessions.
     pub(crate) async fn claim_recent(&mut self, uid_next: u32) {
         if self.session.enabled.rev2 {
             return;
@@ -151,7 +152,8 @@ impl CommandContext<'_> {
         let first = match self.context.recent.first(&self.context.store, mailbox, uid_next, claims).await {
             Ok(first) => first,
             Err(error) => {
-                // RFC 3501 §2.3.2: messages are recent if the server does not know.
+                // RFC 3501 §2.3.2: if the server cannot determine whether a message is recent, it counts as
+                // recent.
                 tracing::debug!(%error, "recent messages unknown");
                 selected.client_view.uid_next
             }
@@ -163,7 +165,7 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Enables CONDSTORE after an enabling command (RFC 7162 §3.1). The first one also reports the
+    /// Enables CONDSTORE after an enabling command (RFC 7162 §3.1). The first such command also reports the
     /// HIGHESTMODSEQ of the open mailbox.
     pub(crate) fn enable_condstore(&mut self) {
         if std::mem::replace(&mut self.session.enabled.condstore, true) {
@@ -175,14 +177,15 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Whether the client has seen MODSEQs above those of expunged messages that are reported later.
+    /// Whether a QRESYNC client has seen a MODSEQ higher than that of an expunge that it was not notified of
+    /// yet.
     pub(crate) fn is_behind(&self) -> bool {
         let is_behind = |selected: &Selected| selected.complete_modseq < selected.client_view.highest_modseq;
         self.session.enabled.qresync && self.session.selected.as_deref().is_some_and(is_behind)
     }
 
-    /// Reports up to which MODSEQ the client knows of all changes (RFC 7162 §3.2 and §6): if the connection breaks
-    /// now, it must ask for the rest.
+    /// Reports the MODSEQ up to which the client knows all changes (RFC 7162 §3.2 and §6). If the connection
+    /// breaks now, the client must resynchronize from that MODSEQ.
     pub(crate) fn write_complete_modseq(&mut self) {
         if let Some(selected) = &self.session.selected {
             let highest = selected.complete_modseq.0.max(1);
@@ -193,8 +196,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Returns the tagged response of a command that has removed messages. RFC 7162 §3.2.7 requires HIGHESTMODSEQ with
-    /// QRESYNC; it is as useful to other CONDSTORE clients.
+    /// Returns the tagged response of a command that has removed messages. RFC 7162 §3.2.7 requires
+    /// HIGHESTMODSEQ with QRESYNC; other CONDSTORE clients get it too, because it is just as useful to them.
     pub(crate) fn after_expunge(&mut self, done: &'static str) -> StatusResponse {
         if !self.session.enabled.condstore {
             return StatusResponse::ok(done);

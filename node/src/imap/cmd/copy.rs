@@ -43,7 +43,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, arguments: Arguments) -> 
     own_seen::prepare(call, target).await?;
     let mut flags = found.rights.flags();
     if has_own_seen && from.account != found.path.account {
-        // What another user has seen does not matter there. The user's own flags are set below.
+        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because it
+        // may record what another user has seen. The user's own flags are set below.
         flags = own_seen::without_seen(flags);
     }
     let target_key = found.key();

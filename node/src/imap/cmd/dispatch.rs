@@ -10,8 +10,8 @@ use crate::imap::codec::command::Command;
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::Expunges;
 
-/// Runs the command. The driver handles what concerns the connection: logins, STARTTLS, IDLE, the literal of
-/// APPEND, LOGOUT.
+/// Runs the command. The driver itself handles what affects the connection: logins, STARTTLS, IDLE, the
+/// literal of APPEND, LOGOUT.
 pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
     let expunges = updates_after(&command);
     let was_behind = call.is_behind();
@@ -32,10 +32,10 @@ pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> Comm
 }
 
 /// Returns which updates of the mailbox are sent after the command; `None` sends none. UID commands could
-/// report EXPUNGE (RFC 9051 §7.5.1), but pipelining clients rely on the opposite.
+/// report EXPUNGE (RFC 9051 §7.5.1), but pipelining clients rely on getting no EXPUNGE there.
 fn updates_after(command: &Command) -> Option<Expunges> {
     match command {
-        // These send the updates themselves, or change the open mailbox.
+        // These commands send the updates themselves, or change the open mailbox.
         Command::Noop | Command::Check | Command::Select { .. } | Command::Close | Command::Unselect => None,
         Command::Fetch(_) | Command::Store(_) => None,
         Command::Search(_) | Command::MultiSearch(_) | Command::Sort(_) | Command::Thread(_) => None,

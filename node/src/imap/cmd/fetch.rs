@@ -119,8 +119,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
     }
 }
 
-/// Reports the messages of the set that were expunged since the given MODSEQ (RFC 7162 §3.2.6). `*` includes the
-/// UIDs above the last message: it may have been expunged itself.
+/// Reports the messages of the set that were expunged since the given MODSEQ (RFC 7162 §3.2.6). `*` includes
+/// the UIDs above the last message, because the message with the highest UID may have been expunged.
 async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
     let known = Arc::clone(&call.session.selected().client_view);
     let uids = match &fetch.set {
@@ -185,7 +185,8 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
     }
 }
 
-/// Answers for the messages of a batch. Returns the first failure; the other messages are still sent.
+/// Writes the responses for the messages of a batch. Returns the first failure; the other messages are still
+/// sent.
 async fn from_store(
     call: &mut CommandContext<'_>,
     plan: &Plan,
@@ -263,7 +264,7 @@ struct FetchInput {
     summarized: Option<LoadedSummary>,
 }
 
-/// A message, with all that its items are written from.
+/// A message with all the data from which its FETCH items are written.
 #[derive(Clone, Copy)]
 struct MessageData<'a> {
     entry: MessageEntry<'a>,
@@ -272,7 +273,7 @@ struct MessageData<'a> {
 }
 
 impl FetchResponse<'_> {
-    /// Reads everything that can fail, then writes.
+    /// Does all reads that can fail first, then writes the response.
     async fn write(
         &self,
         call: &mut CommandContext<'_>,

@@ -1,4 +1,4 @@
-//! What the search index knows about the texts of a search.
+//! Looks up the strings of a search in the search index.
 
 use sterna_gateway::message::search::SEARCHED_TEXT_VERSIONS;
 use sterna_storage::mailstore::{IndexAnswer, SearchPattern, Snapshot, TextQuery};
@@ -8,11 +8,12 @@ use super::message_loader::MessageLoader;
 use super::search_key::CompiledSearch;
 use crate::imap::response::CommandResult;
 
-/// For the messages that the index covers: which texts of the search they contain.
+/// Records which of the search strings each message contains, for the messages that the index covers.
 pub(super) struct IndexedTexts(IndexAnswer);
 
 impl IndexedTexts {
-    /// Looks up all texts of the search. Covers nothing if there are none, or if the index is switched off.
+    /// Looks up all strings of the search. The result covers no message if the search has no strings, or if
+    /// the index is switched off.
     pub(super) async fn look_up(
         source: MessageLoader<'_>,
         compiled: &CompiledSearch,
@@ -45,8 +46,8 @@ impl IndexedTexts {
         self.0.covered.intersection(uids).len() == uids.len()
     }
 
-    /// Adds to `found` the messages that match as far as view and index decide it. Returns those that remain
-    /// undecided.
+    /// Adds to `found` the messages for which the view and the index suffice to show a match. Returns the
+    /// messages that remain undecided.
     pub(super) async fn decide(
         &self,
         compiled: &CompiledSearch,

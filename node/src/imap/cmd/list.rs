@@ -45,8 +45,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, list: List) -> CommandRes
             metadata::write_listed(call, name.as_str(), (key, rights), &list.returns.metadata).await?;
         }
         if !list.returns.status.is_empty() && rights.contains(Rights::READ) {
-            // RFC 5819 §2: the STATUS response follows its LIST response; a mailbox deleted meanwhile has
-            // none, nor has one that is listed only for its children (§3).
+            // RFC 5819 §2: the STATUS response follows its LIST response. It is omitted for a mailbox that
+            // was deleted meanwhile, and for one that is listed only because of its children (§3).
             let mailbox = MailboxKey { account, mailbox: mailbox.id };
             match status::respond(call, name.as_str(), mailbox, &list.returns.status).await {
                 Err(CommandError::Refused(_)) | Ok(()) => {}

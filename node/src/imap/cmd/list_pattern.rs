@@ -11,14 +11,14 @@ pub(super) struct Pattern {
 }
 
 impl Pattern {
-    /// Returns `None` if the pattern is longer than any name can match. It is then ignored, as the RFC
+    /// Returns `None` if the pattern is too long to match any name. The pattern is then ignored, as the RFC
     /// specifies for patterns that are not accepted.
     pub(super) fn new(reference: &str, pattern: &str) -> Option<Self> {
         let text = format!("{reference}{pattern}");
         (text.len() <= limits::IMAP_PATTERN_OCTETS).then(|| Self::of(&text))
     }
 
-    /// Merges adjacent wildcards: a `*` among them matches everything that all of them match.
+    /// Merges each run of adjacent wildcards into one: `*` if the run contains a `*`, otherwise `%`.
     fn of(text: &str) -> Self {
         let mut short = String::with_capacity(text.len());
         let mut literals = 0;
@@ -49,7 +49,7 @@ impl Pattern {
         literal.starts_with(root) || root.starts_with(literal)
     }
 
-    /// Returns about how many steps [`Pattern::matches`] takes at most.
+    /// Estimates the maximum number of steps that [`Pattern::matches`] takes.
     pub(super) fn steps(&self, name: &str) -> usize {
         if self.literals > name.len() { 1 } else { self.text.len() * name.len() }
     }

@@ -7,7 +7,7 @@ use crate::imap::codec::writer;
 use crate::imap::response::{CommandResult, StatusResponse};
 
 /// Lists subscribed names. A level that is not subscribed itself is listed as `\Noselect` if `%` matches it
-/// and hides a subscribed name below.
+/// but does not reach a subscribed name below it.
 pub(super) async fn run(call: &mut CommandContext<'_>, reference: &[u8], pattern: &[u8]) -> CommandResult {
     let encoding = call.session.enabled.names();
     if pattern.is_empty() {

@@ -1,4 +1,5 @@
-//! The mailbox names that a user sees: those of the user's account, and those of others below their roots.
+//! The mailbox names that a user sees: those of the user's own account, and those of other accounts below the
+//! roots `Other Users` and `Shared`.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -12,7 +13,7 @@ use crate::imap::response::CommandResult;
 use crate::imap::session::mailbox_path::{self, OTHER_USERS, SHARED};
 use crate::limits::IMAP_LIST_STEPS;
 
-/// A name that exists, is subscribed, or is a superior of one that does or is.
+/// A name that exists or is subscribed, or a superior of such a name.
 #[derive(Debug)]
 pub(super) struct MailboxNode {
     pub(super) mailbox: Option<Mailbox>,
@@ -21,7 +22,8 @@ pub(super) struct MailboxNode {
     pub(super) has_children: bool,
     /// The account that owns the mailbox, and the user's rights on it.
     pub(super) access: (AccountId, Rights),
-    /// Whether the name leads to mailboxes of others. It is not a mailbox itself, unless `mailbox` is set.
+    /// Whether the name is a superior of mailboxes of other accounts. It is not a mailbox itself, unless
+    /// `mailbox` is set.
     leads_to_others: bool,
 }
 
@@ -37,14 +39,16 @@ impl MailboxNode {
 pub(super) struct MailboxTree(pub(super) BTreeMap<MailboxName, MailboxNode>);
 
 impl MailboxTree {
-    /// Reads the user's mailboxes and subscriptions, and the mailboxes of others if a pattern can match them.
+    /// Reads the user's mailboxes and subscriptions, and the mailboxes of other accounts if a pattern can
+    /// match them.
     pub(super) async fn read(call: &CommandContext<'_>, patterns: &[Pattern]) -> CommandResult<Self> {
         let below_root =
             |pattern: &Pattern| [OTHER_USERS, SHARED].iter().any(|root| pattern.may_match_below(root));
         Self::read_names(call, patterns.iter().any(below_root)).await
     }
 
-    /// Reads the user's mailboxes and subscriptions, and those of others `with_shared`.
+    /// Reads the user's mailboxes and subscriptions. If `with_shared` is set, also reads the mailboxes of
+    /// other accounts.
     pub(super) async fn read_names(call: &CommandContext<'_>, with_shared: bool) -> CommandResult<Self> {
         let (store, user) = (&call.context.store, call.user());
         let mut tree = Self::of(user, store.mailboxes(user).await?, store.subscriptions(user).await?);
@@ -77,8 +81,8 @@ impl MailboxTree {
         Self(names)
     }
 
-    /// Adds the mailboxes of another account that the user may list. They have no special uses: a client could take
-    /// another user's Sent for its own.
+    /// Adds the mailboxes of another account that the user may list. Their special uses are omitted, because
+    /// a client could mistake another user's Sent for its own.
     fn add_shared(&mut self, owner: &Account, mailboxes: Vec<SharedMailbox>) {
         let prefix = mailbox_path::prefix(owner);
         for SharedMailbox { mailbox, rights } in mailboxes {
@@ -101,8 +105,8 @@ impl MailboxTree {
     pub(super) async fn matching(&self, patterns: &[Pattern]) -> HashSet<&MailboxName> {
         let (mut matching, mut steps) = (HashSet::new(), 0);
         for (name, node) in &self.0 {
-            // The roots of shared mailboxes and their levels without a mailbox are shown only where a client looks level
-            // by level: `*` would make it open them.
+            // The roots of shared mailboxes, and the levels below them that are not mailboxes, are listed
+            // only for patterns that go level by level. A client that lists with `*` would try to open them.
             let is_level = node.leads_to_others && node.mailbox.is_none();
             for pattern in patterns.iter().filter(|pattern| !is_level || !pattern.matches_all_levels()) {
                 steps += pattern.steps(name.as_str());

@@ -91,8 +91,8 @@ impl MessageLoader<'_> {
                 .await?;
             }
         }
-        // Records that the range read did not return: of single messages, and of messages expunged since the
-        // client's last update.
+        // Reads the records that the range read did not return: those of isolated messages, and those of
+        // messages expunged since the client's last update.
         for message in &mut facts {
             if wanted.records && message.record.is_none() {
                 message.record = self.record(message.uid).await?;
@@ -130,7 +130,8 @@ impl MessageLoader<'_> {
         }
     }
 
-    /// Returns the summary of a message: as loaded, from the store, or else computed from the message itself.
+    /// Returns the summary of a message. If it was not loaded with the batch, it is read from the store, or
+    /// else computed from the message itself.
     pub(crate) async fn summary(&self, facts: &LoadedMessage) -> CommandResult<Option<LoadedSummary>> {
         if let Some(stored) = facts.summary.clone().filter(|stored| !stored.is_empty()) {
             return Ok(Some(LoadedSummary { octets: stored, _held: None }));

@@ -1,5 +1,5 @@
-//! GETMETADATA and SETMETADATA (RFC 5464). Annotations belong to a mailbox or, without one, to the server: there, users
-//! have private ones, and the address of the administrators is shared.
+//! GETMETADATA and SETMETADATA (RFC 5464). Annotations belong to a mailbox or to the server. On the server,
+//! each user has private annotations, and the only shared annotation is the administrators' address.
 
 use sterna_storage::Error;
 use sterna_storage::limits::METADATA_VALUE_OCTETS;
@@ -131,7 +131,7 @@ async fn of_server(call: &CommandContext<'_>) -> CommandResult<Vec<MetadataEntry
     Ok(entries)
 }
 
-/// Returns whether the entry is the wanted one, or is as close below it as `depth` says.
+/// Returns whether the entry is the wanted one, or is below it within `depth`.
 fn is_below(wanted: &MetadataName, entry: &MetadataEntry, depth: MetadataDepth) -> bool {
     let Some(rest) = entry.name.strip_prefix(&wanted.path) else { return false };
     wanted.is_private == entry.user.is_some()
@@ -147,7 +147,7 @@ fn prefixed(is_private: bool, path: &str) -> String {
     format!("{}{path}", if is_private { "/private" } else { "/shared" })
 }
 
-/// Writes a METADATA response; none without entries.
+/// Writes a METADATA response, unless there are no entries.
 fn write(call: &mut CommandContext<'_>, mailbox: &str, entries: &[(String, Option<&Vec<u8>>)]) {
     if entries.is_empty() {
         return;

@@ -49,7 +49,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: &MultiSearch) ->
             Err(Error::NotFound(_)) => continue,
             Err(error) => return Err(error.into()),
         };
-        // The search works on the open mailbox. None of these calls reports changes of it.
+        // A search works on the open mailbox, so this mailbox replaces it temporarily. None of the calls
+        // below reports changes of the open mailbox.
         let before = call.session.selected.replace(Box::new(other));
         let searched = async {
             let found = search::matching(call, &command.search).await?;
@@ -148,7 +149,7 @@ impl Test {
     }
 }
 
-/// Opens a mailbox without a response, and without taking its recent messages.
+/// Opens a mailbox without sending a response, and without claiming its `\Recent` messages.
 async fn open_unnoticed(call: &CommandContext<'_>, found: FoundMailbox) -> sterna_storage::Result<Selected> {
     let view = call.open_view(&found).await?;
     let known = view.snapshot();
@@ -157,7 +158,7 @@ async fn open_unnoticed(call: &CommandContext<'_>, found: FoundMailbox) -> stern
         path: found.path,
         rights: found.rights,
         acl_revision: 0,
-        // Nothing waits for its changes.
+        // Nothing waits for changes of this mailbox.
         updates: watch::channel(0).1,
         view,
         complete_modseq: known.highest_modseq,

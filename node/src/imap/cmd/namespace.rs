@@ -1,5 +1,5 @@
-//! NAMESPACE (RFC 9051 §6.3.10): the user's own mailboxes have no prefix, those of other users and of
-//! teams have one.
+//! NAMESPACE (RFC 9051 §6.3.10): the user's own mailboxes have no prefix. Mailboxes of other users and of
+//! teams have a prefix.
 
 use super::context::CommandContext;
 use crate::imap::codec::writer;

@@ -41,9 +41,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, request: Option<Box<Notif
     }
 }
 
-/// Reads what the client knows from now on, and sends it if it was requested.
+/// Reads the state against which later changes are compared, and sends the status of the mailboxes if the
+/// client requested it.
 async fn begin(call: &mut CommandContext<'_>, request: NotifyRequest) -> CommandResult<Notify> {
-    // Accumulated changes are sent at once, even if no later ones are wanted.
+    // Accumulated changes are sent at once, even if the client wants no further changes.
     call.refresh_and_send(Expunges::Send).await?;
     let mut notify = Notify {
         selected: request.selected,
@@ -93,7 +94,7 @@ fn groups(call: &CommandContext<'_>, requested: Vec<EventGroup>) -> Vec<Group> {
     requested.into_iter().map(group).collect()
 }
 
-/// Reads all names with requested events.
+/// Reads the state of all mailbox names for which the client has requested events.
 async fn read(
     call: &CommandContext<'_>,
     notify: &Notify,
@@ -124,7 +125,7 @@ async fn read(
             if events.messages {
                 known.counters = match call.context.store.status(mailbox.account, mailbox.mailbox).await {
                     Ok(counters) => Some(counters),
-                    // Deleted a moment ago: the next look finds that.
+                    // The mailbox was deleted a moment ago. The next read of the names notices that.
                     Err(Error::NotFound(_)) => continue,
                     Err(error) => return Err(error.into()),
                 };
@@ -159,7 +160,7 @@ fn annotations(entries: &[MetadataEntry]) -> Vec<KnownAnnotation> {
 pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<RawName>) {
     for raw in names {
         let name = match raw.is_empty() {
-            // The annotations of the server.
+            // An empty name means the annotations of the server.
             true => Ok(String::new()),
             false => call.path(&raw).await.map(|path| path.to_string()),
         };
@@ -185,7 +186,7 @@ pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec
     }
 }
 
-/// Reports what has changed in the open mailbox, as far as the client wants to know it.
+/// Reports the changes of the open mailbox that the client has requested.
 pub(crate) async fn report_open(call: &mut CommandContext<'_>, expunges: Expunges) -> CommandResult<()> {
     call.update_rights().await?;
     call.refresh_and_send_wanted(expunges).await?;
@@ -262,7 +263,7 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
     for (name, known) in &now {
         let (old, was) = (renamed.get(name), before.get(name));
         let exists_anew = known.mailbox.is_some() && was.is_none_or(|was| was.mailbox.is_none());
-        // A mailbox moves with its superior: one notification is enough.
+        // A mailbox is renamed together with its superior, so the notification for the superior is enough.
         let moved_along = old.is_some_and(|old| {
             let (parent, old_parent) = (name.parent(), old.parent());
             parent.is_some_and(|parent| old_parent.is_some() && renamed.get(&parent) == old_parent.as_ref())
@@ -340,7 +341,8 @@ fn is_open(call: &CommandContext<'_>, known: &KnownMailbox) -> bool {
     open.is_some() && open == known.mailbox
 }
 
-/// Writes the status if a requested event has happened. The client hears of the open mailbox by other responses.
+/// Writes the status if a requested event has happened. Skips the open mailbox, because other responses
+/// report its changes.
 async fn write_changed_status(
     call: &mut CommandContext<'_>,
     name: &MailboxName,

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 pub(super) use sterna_gateway::message::mailbox_id as mailbox;
 use sterna_storage::mailstore::MessageMetadata;
 
-/// Returns the EMAILID: the same for copies of a message, and different if anything immutable is. Two recipients
-/// share a body, but not the local header in front of it.
+/// Returns the EMAILID. Copies of a message have the same id; messages that differ in any immutable property
+/// have different ids. For example, two recipients share a body, but not the local header in front of it.
 pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
     let mut id = String::from("M");
     hex(&mut id, &email_octets(record, local_header));

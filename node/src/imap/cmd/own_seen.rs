@@ -1,4 +1,4 @@
-//! `\Seen` on messages that a user adds to a mailbox, if it is not the same flag for all users there.
+//! Sets `\Seen` on messages that a user adds to a mailbox in which that flag is stored per user.
 
 use sterna_storage::mailstore::{FlagChange, NewMessage, Rights, StoreFlags};
 use sterna_storage::types::{FlagMask, Flags, MailboxKey, SystemFlag, SystemFlags, UidSet};
@@ -17,7 +17,7 @@ pub(super) fn without_seen(mask: FlagMask) -> FlagMask {
 pub(super) struct Target {
     pub(super) mailbox: MailboxKey,
     pub(super) rights: Rights,
-    /// Whether the user has `\Seen` flags of its own there.
+    /// Whether the user has separate, per-user `\Seen` flags in this mailbox.
     pub(super) has_own_seen: bool,
 }
 
@@ -27,7 +27,8 @@ impl From<&FoundMailbox> for Target {
     }
 }
 
-/// Makes the user's flags exist, before messages are added: otherwise the first one would make all others unseen.
+/// Creates the user's own `\Seen` flags for the mailbox before messages are added. Otherwise, marking the
+/// first new message as seen would make all other messages unseen.
 pub(super) async fn prepare(call: &CommandContext<'_>, target: Target) -> CommandResult<()> {
     if target.has_own_seen {
         call.context.store.open_with_own_seen(target.mailbox, call.user()).await?;

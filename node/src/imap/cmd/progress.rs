@@ -26,7 +26,7 @@ impl Progress {
         self.advance_by(call, 1).await
     }
 
-    /// The same for one or more messages.
+    /// Like `advance`, for one or more messages.
     pub(super) async fn advance_by(
         &mut self,
         call: &mut CommandContext<'_>,

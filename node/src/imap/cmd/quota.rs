@@ -1,5 +1,5 @@
-//! GETQUOTA and GETQUOTAROOT (RFC 9208). All mailboxes of an account share a quota root: `""` for the user's own, the
-//! prefix of the mailboxes for another account.
+//! GETQUOTA and GETQUOTAROOT (RFC 9208). All mailboxes of an account share a quota root. Its name is `""` for
+//! the user's own account; for another account it is the prefix of that account's mailbox names.
 
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ pub(super) async fn get(call: &mut CommandContext<'_>, root: &[u8]) -> CommandRe
     Ok(StatusResponse::ok("GETQUOTA completed"))
 }
 
-/// Returns the account with mailboxes of this prefix, if the user may read one of them.
+/// Returns the account that has `root` as the prefix of its mailbox names, if the user may read one of its
+/// mailboxes.
 async fn owner(call: &CommandContext<'_>, root: &[u8]) -> CommandResult<Arc<Account>> {
     let unknown = || StatusResponse::no("NONEXISTENT", "No such quota root");
     let inbox = [root, b"INBOX"].concat();
@@ -35,7 +36,7 @@ async fn owner(call: &CommandContext<'_>, root: &[u8]) -> CommandResult<Arc<Acco
     }
 }
 
-/// GETQUOTAROOT. A mailbox of the user need not exist.
+/// GETQUOTAROOT. If the name is in the user's own account, the mailbox need not exist.
 pub(super) async fn get_root(call: &mut CommandContext<'_>, raw: &[u8]) -> CommandResult {
     let path = call.path(raw).await?;
     call.check_rights(&path, Rights::READ).await?;

@@ -17,7 +17,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, from: &[u8], to: &[u8]) -
     if to.name.is_inbox() {
         return Err(StatusResponse::no("ALREADYEXISTS", "INBOX exists already").into());
     }
-    // Checks the rights on the mailboxes below too.
+    // `rename_mailbox_for` also checks the rights on the mailboxes below this one.
     let (account, names) = (from.account, (&from.name, &to.name));
     call.context.store.rename_mailbox_for(call.user(), account, names).await?;
     if let Some(selected) = &mut call.session.selected

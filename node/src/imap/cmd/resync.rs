@@ -1,5 +1,5 @@
-//! Resynchronization of a client with what it knows (RFC 7162 §3.2.5 and §3.2.6): VANISHED (EARLIER), then the
-//! messages that have changed.
+//! Brings a client's cached state of a mailbox up to date (RFC 7162 §3.2.5 and §3.2.6): sends VANISHED
+//! (EARLIER), then the messages that have changed.
 
 use std::sync::Arc;
 
@@ -44,8 +44,8 @@ async fn vanished(
     vanished_since(call, known, uids, (resync.modseq, matched)).await
 }
 
-/// Returns the UIDs of the set that were expunged after `since`. If the store no longer knows, these are all that
-/// the mailbox does not have, above the UID `matched`.
+/// Returns the UIDs of the set that were expunged after `since`. If the store's history does not reach back
+/// that far, returns all UIDs of the set that are above `matched` and not in the mailbox.
 pub(super) async fn vanished_since(
     call: &mut CommandContext<'_>,
     known: &Snapshot,
@@ -67,8 +67,8 @@ pub(super) async fn vanished_since(
     Ok(known.missing(&possible.intersection(uids)))
 }
 
-/// Returns the highest UID that has the sequence number which the client knows; 0 if there is none. Up to it the
-/// client knows of all expunged messages (RFC 7162 §3.2.5.2).
+/// Returns the highest of the client's UIDs that still has the sequence number which the client gave for it;
+/// 0 if there is none. The client knows of all expunged messages up to that UID (RFC 7162 §3.2.5.2).
 fn last_match(known: &Snapshot, sequences: &UidSet, uids: &UidSet) -> u32 {
     let pairs = sequences.iter().take_while(|sequence| sequence.get() <= known.len()).zip(uids.iter());
     let is_same = |(sequence, uid): &(Uid, Uid)| known.sequence_of(*uid) == Some(sequence.get());

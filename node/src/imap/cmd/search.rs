@@ -63,8 +63,8 @@ pub(super) fn save(call: &mut CommandContext<'_>, returns: SearchReturn, found: 
     save_result(call, returns, found, (ends, page));
 }
 
-/// Sets `$` (RFC 5182 §2.4, RFC 9394 §3.2): with MIN, MAX or PARTIAL and without COUNT or ALL, only to what these
-/// return.
+/// Sets `$` (RFC 5182 §2.4, RFC 9394 §3.2). If the search has MIN, MAX or PARTIAL, but neither COUNT nor ALL,
+/// `$` contains only the messages that those options return.
 pub(super) fn save_result(
     call: &mut CommandContext<'_>,
     returns: SearchReturn,

@@ -102,7 +102,8 @@ impl CompiledSearch {
         Self { key: Key::All, fields: Vec::new(), texts: Vec::new(), summaries: false, headers: false }
     }
 
-    /// Compiles the search for a text in header fields with a name in lower case; an empty text is in each.
+    /// Compiles a search for a text in the header fields called `name`, which is in lower case. An empty text
+    /// matches every such field.
     pub(super) fn in_field(name: &str, text: &str) -> Self {
         let mut compiled = Self::all();
         compiled.key = compiled.header(name, Needle::new(text), text.is_empty());

@@ -1,5 +1,5 @@
-//! Finds the messages that match a search: by the search index and by columns, and by reading what those do not
-//! cover.
+//! Finds the messages that match a search. Uses the search index and the columns first, and reads the
+//! messages that they do not cover.
 
 use futures::StreamExt as _;
 use sterna_gateway::message::search::TextMatch;
@@ -17,8 +17,8 @@ use super::search_key::{CompiledSearch, KnownData};
 use crate::imap::response::CommandResult;
 use crate::limits;
 
-/// Decides about the messages that the view alone does not decide, and adds the matching ones to `found`. Reports the
-/// progress to the client of `call`.
+/// Evaluates the search on the messages for which the view alone is not enough, and adds the matching ones to
+/// `found`. Reports the progress to the client of `call`.
 pub(super) async fn match_in_store(
     (source, mut call): (MessageLoader<'_>, Option<&mut CommandContext<'_>>),
     compiled: &CompiledSearch,
@@ -39,7 +39,8 @@ pub(super) async fn match_in_store(
         let facts = source.read(&run, wanted).await?;
         let mut unsure = Vec::new();
         for facts in &facts {
-            // Data already in memory is never waited for, so yield to the node's other sessions here.
+            // Reading data that is already in memory never yields, so yield to the node's other sessions
+            // here.
             tokio::task::consume_budget().await;
             if let Some(call) = call.as_deref_mut() {
                 progress.advance(call).await?;
@@ -62,7 +63,8 @@ pub(super) async fn match_in_store(
     Ok(())
 }
 
-/// Adds to `found` the messages that match as far as columns decide it. Returns those that remain undecided.
+/// Adds to `found` the messages for which the columns suffice to show a match. Returns the messages that
+/// remain undecided.
 async fn match_in_columns(
     (loader, call): (ColumnLoader<'_>, Option<&mut CommandContext<'_>>),
     (compiled, indexed): (&CompiledSearch, &IndexedTexts),
@@ -194,7 +196,8 @@ async fn texts(compiled: &CompiledSearch, message: MessageText<'_>) -> CommandRe
     Ok(searches.iter().map(|(_, search)| search.is_found()).collect())
 }
 
-/// Yields to the node's other sessions after a search in this many octets: decoding a long header takes milliseconds.
+/// Yields to the node's other sessions if `octets`, the amount just searched, is large: decoding a long
+/// header takes milliseconds.
 async fn pause_after(octets: usize) {
     match octets {
         0..limits::IMAP_SEARCH_PAUSE_OCTETS => tokio::task::consume_budget().await,

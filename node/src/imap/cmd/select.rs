@@ -21,7 +21,7 @@ pub(super) struct Parameters {
     pub(super) resync: Option<Resync>,
 }
 
-/// Without any of these rights the mailbox is read-only (RFC 4314 §5.2).
+/// The mailbox is read-only if the user has none of these rights (RFC 4314 §5.2).
 const CHANGING: Rights = Rights::INSERT
     .union(Rights::EXPUNGE)
     .union(Rights::SEEN)
@@ -45,7 +45,7 @@ pub(super) async fn run(
     }
     let path = call.existing_path(raw).await?;
     let account = path.account;
-    // Read before the rights: a later change is noticed.
+    // The revision is read before the rights, so that any later change of the rights is noticed.
     let acl_revision =
         if account == call.user() { 0 } else { call.context.store.acl_revision(account).await? };
     let found = call.find_at(path, Rights::READ).await?;

@@ -1,5 +1,5 @@
-//! Mail that a member sends in the name of a shared mailbox: the server stores a copy in its Sent, so the one that the
-//! mail program appends would be a duplicate.
+//! Detects duplicates of mail that a member sends in the name of a shared mailbox. The server already stores
+//! a copy in that mailbox's Sent, so the copy that the mail program appends would be a second one.
 
 use bytes::Bytes;
 use sterna_gateway::message::Summary;
@@ -13,7 +13,8 @@ use crate::imap::response::CommandResult;
 /// Number of messages at the end of the mailbox that are searched for the copy.
 const MESSAGES: u32 = 50;
 
-/// Returns where the server has filed a copy with the same Message-ID. `summary` is that of the client's message.
+/// Returns where the server has filed a copy with the same Message-ID. `summary` belongs to the message that
+/// the client appends.
 pub(super) async fn find(
     call: &CommandContext<'_>,
     key: MailboxKey,

@@ -64,7 +64,8 @@ async fn sorted(
     Ok(offloaded(messages, move || (in_order(&found, &columns, &reversed), held)).await?.0)
 }
 
-/// Sorts messages that all columns have. Equal ones keep the order of the mailbox.
+/// Sorts messages, each of which must be in all columns. Messages that compare equal keep the order of the
+/// mailbox.
 fn in_order(found: &UidSet, columns: &[Arc<Column>], reversed: &[bool]) -> Vec<Uid> {
     let uids: Vec<Uid> = found.iter().collect();
     let mut order: Vec<u32> = (0..uids.len() as u32).collect();

@@ -16,7 +16,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     call.writable()?;
     let mask = call.session.selected().rights.flags();
     let flags = mask.restrict(&store.flags);
-    // One permitted flag is enough: clients do not expect NO (RFC 4314 §4).
+    // The command succeeds if at least one of its flags is permitted, because clients do not expect NO
+    // (RFC 4314 §4).
     if mask.is_empty() || flags == Flags::default() && store.flags != flags {
         return Err(StatusResponse::no("NOPERM", "You have no right to change these flags").into());
     }
@@ -26,7 +27,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     // Resolve the set before updates are sent: `1:*` must not include messages that the client does not know
     // yet.
     let uids = call.session.selected().resolve_set(&store.set, store.uid)?;
-    // A silent STORE sends updates only afterwards: flags from before its change would be the last that the client hears.
+    // A silent STORE sends updates only after its change. Otherwise the last flags that the client received
+    // would be those from before the change.
     if !store.silent {
         call.send_updates(Expunges::Defer).await?;
     }
@@ -58,7 +60,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     Ok(StatusResponse::ok_with(format!("MODIFIED {failed}"), "Conditional STORE failed for some messages"))
 }
 
-/// Sends a response for each message of the set, unless `.SILENT`, and for each other message that changed.
+/// Sends a response for each message of the set (unless `.SILENT` was given), and for each other message that
+/// changed.
 async fn send_results(
     call: &mut CommandContext<'_>,
     store: &Store,

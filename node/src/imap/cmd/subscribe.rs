@@ -13,7 +13,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, raw: &[u8], subscribed: b
     let path = call.existing_path(raw).await?;
     let (store, user) = (&call.context.store, call.user());
     if path.is_shared() {
-        // Mailboxes of others are subscribed by default: the store keeps only those that the user unsubscribed.
+        // Mailboxes of other accounts are subscribed by default: the store keeps only those that the user
+        // unsubscribed.
         return match call.find_at(path, Rights::LOOKUP).await {
             Ok(found) => {
                 store.set_shared_subscribed(user, found.key(), subscribed).await?;

@@ -1,4 +1,4 @@
-//! Searches a mailbox for a text, as SEARCH does: for JMAP, which has no open mailbox.
+//! Searches a mailbox for a text, as SEARCH does. JMAP uses this, because it has no open mailbox.
 
 use sterna_storage::mailstore::Snapshot;
 use sterna_storage::types::{MailboxKey, UidSet};
@@ -12,7 +12,7 @@ use crate::imap::response::CommandResult;
 /// Where to look for a text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TextScope {
-    /// In header fields with this name, in lower case. An empty text is in each.
+    /// In header fields with this name, in lower case. An empty text matches every such field.
     Field(String),
     /// In the body.
     Body,

@@ -1,4 +1,5 @@
-//! THREAD and UID THREAD (RFC 5256). Works on a column with numbers only: identifiers and subjects are hashed.
+//! THREAD and UID THREAD (RFC 5256). Works on a column that contains only numbers, because message
+//! identifiers and subjects are hashed.
 
 use std::sync::Arc;
 

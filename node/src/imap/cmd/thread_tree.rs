@@ -12,8 +12,8 @@ use crate::limits::IMAP_THREAD_DEPTH;
 /// No node.
 const NONE: u32 = u32::MAX;
 
-/// Messages in threads. Messages are nodes by their position in the mailbox; dummies, which stand for missing
-/// messages, have higher numbers.
+/// Messages arranged in threads. The node number of a message is its position in the mailbox. Dummies, which
+/// represent missing messages, have higher numbers.
 #[derive(Debug)]
 pub(super) struct ThreadTree {
     messages: u32,
@@ -51,7 +51,7 @@ impl ThreadTree {
         tree
     }
 
-    /// REFS: sorts the threads by the message of each that has arrived last.
+    /// REFS: sorts the threads by the arrival time of their newest message.
     fn sort_by_newest(&mut self, messages: &[ThreadMessage]) {
         let (mut threads, mut to_visit) = (Vec::new(), Vec::new());
         while self.root != NONE {
@@ -79,7 +79,7 @@ struct Builder {
     messages: Vec<ThreadMessage>,
     /// Parent of each node.
     parents: Vec<u32>,
-    /// For each dummy its earliest child, by which it is sorted; `NONE` if it was removed.
+    /// For each dummy, its earliest child, which determines its sort order; `NONE` if the dummy was removed.
     firsts: Vec<u32>,
 }
 
@@ -92,7 +92,7 @@ impl Builder {
         node >= self.count()
     }
 
-    /// Returns the message by which a node is sorted, and which has its subject.
+    /// Returns the message that provides the sort key and the subject of a node.
     fn face(&self, node: u32) -> u32 {
         if self.is_dummy(node) { self.firsts[(node - self.count()) as usize] } else { node }
     }
@@ -121,7 +121,7 @@ impl Builder {
     fn link_by_references(&mut self) {
         let mut nodes: HashMap<u64, u32> = HashMap::with_capacity(self.messages.len());
         for (position, message) in (0..).zip(&self.messages) {
-            // Of messages with the same identifier only the first one counts.
+            // If several messages have the same identifier, only the first one counts.
             if let Some(id) = message.id {
                 nodes.entry(id).or_insert(position);
             }
@@ -152,9 +152,10 @@ impl Builder {
         }
     }
 
-    /// Makes `parent` the parent of `child`, which has none, unless that creates a loop.
+    /// Makes `parent` the parent of `child`, unless that creates a loop. `child` must not have a parent yet.
     fn link(&mut self, children: &mut [u32], parent: u32, child: u32) {
-        // Replies usually follow what they answer, so the child has no children yet and is no ancestor.
+        // Replies usually follow the message that they answer. Then `child` has no children yet and cannot be
+        // an ancestor, so the search is skipped.
         let is_loop = parent == child || children[child as usize] > 0 && self.may_descend(parent, child);
         if !is_loop {
             self.parents[child as usize] = parent;
@@ -162,7 +163,7 @@ impl Builder {
         }
     }
 
-    /// Whether the node descends from `ancestor`, or is too deep to tell.
+    /// Whether the node descends from `ancestor`. Also true if the node is too deep to check.
     fn may_descend(&self, mut node: u32, ancestor: u32) -> bool {
         for _ in 0..IMAP_THREAD_DEPTH {
             match self.parents[node as usize] {
@@ -269,7 +270,8 @@ impl Builder {
         }
     }
 
-    /// Moves the children of a dummy to another one. They are found at the end, through the removed dummy.
+    /// Moves the children of a dummy to another one. They keep pointing to the removed dummy until `finish`
+    /// follows it to their new parent.
     fn join_dummies(&mut self, into: u32, from: u32) {
         let count = self.count();
         let first = std::mem::replace(&mut self.firsts[(from - count) as usize], NONE);
@@ -282,7 +284,7 @@ impl Builder {
         let nodes = self.parents.len();
         for message in 0..self.count() {
             let parent = self.parents[message as usize];
-            // A removed dummy has handed over its children.
+            // The children of a removed dummy belong to the dummy that it was joined with.
             if parent != NONE && self.is_dummy(parent) && self.parents[parent as usize] != NONE {
                 self.parents[message as usize] = self.parents[parent as usize];
             }
@@ -296,7 +298,7 @@ impl Builder {
             first_child: vec![NONE; nodes],
             next_sibling: vec![NONE; nodes],
         };
-        // In descending order, so that each node comes before its later siblings.
+        // Each node is prepended to the list of its siblings, so the nodes are visited in descending order.
         for node in order.into_iter().rev() {
             let parent = self.parents[node as usize];
             let first = if parent == NONE { &mut tree.root } else { &mut tree.first_child[parent as usize] };
@@ -311,7 +313,7 @@ pub(super) struct ThreadWriter<'t> {
     tree: &'t ThreadTree,
     /// The next node of the innermost list; `NONE` if the list is complete.
     next: u32,
-    /// For each open branch the next sibling, which has a list of its own.
+    /// For each open branch, the next sibling, which gets a list of its own.
     branches: Vec<u32>,
 }
 
@@ -324,7 +326,8 @@ impl<'t> ThreadWriter<'t> {
         Self { tree, next: NONE, branches: vec![tree.root] }
     }
 
-    /// Returns `false` at the end. `number` returns the number by which the client knows a message.
+    /// Writes the next piece of the response; returns `false` at the end. `number` maps a message to the UID
+    /// or sequence number that the client uses.
     pub(super) fn step(&mut self, out: &mut Vec<u8>, number: &impl Fn(u32) -> u32) -> bool {
         if self.next == NONE {
             return self.next_list(out);

@@ -1,4 +1,5 @@
-//! UIDBATCHES (RFC 10022): ranges of UIDs with about equally many messages, the newest first.
+//! UIDBATCHES (RFC 10022): ranges of UIDs that each contain about the same number of messages, newest range
+//! first.
 
 use super::context::CommandContext;
 use crate::imap::codec::command::UidBatches;
@@ -30,7 +31,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> C
     let mut separator = " ";
     for batch in first..=last.min(known.len().div_ceil(size)) {
         let newest = known.len() - (batch - 1) * size;
-        // Each range reaches down to the next one, the last to 1.
+        // Each range reaches down to the start of the next one; the last range reaches down to UID 1.
         let (high, low) = (uid_at(newest), uid_at(newest.saturating_sub(size)) + 1);
         writer::text(call.out.buffer, format_args!("{separator}{high}:{low}"));
         separator = ",";

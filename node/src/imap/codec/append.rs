@@ -39,7 +39,7 @@ impl Cursor<'_> {
             self.space()?;
         }
         if self.peek() == Some(b'"') {
-            // Without a literal this is rather a quoted message than a date.
+            // If no literal follows, the quoted string is more likely the message than a date.
             let date = self.date_time();
             options.internal_date = Some(if has_literal { date } else { date.map_err(|_| MISSING_LITERAL) }?);
             self.space()?;
@@ -58,8 +58,8 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses parts of a message up to a text, which is a literal, or to the end of the list. Returns the URLs, and the form
-    /// of the text; `None` if the list is complete.
+    /// Parses the parts of a CATENATE list up to its next TEXT part, which is a literal, or up to the end of
+    /// the list. Returns the URLs and the form of that literal; the form is `None` if the list has ended.
     fn message_parts(&mut self) -> Parse<(Vec<String>, Option<LiteralForm>)> {
         let mut urls = Vec::new();
         loop {
@@ -84,7 +84,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses what belongs to a literal after its octets.
+    /// Parses the syntax that closes a literal after its octets.
     fn literal_end(&mut self, form: LiteralForm) -> Parse<()> {
         match form {
             LiteralForm::Plain => Ok(()),
@@ -93,8 +93,8 @@ impl Cursor<'_> {
     }
 }
 
-/// Parses the text after a message literal of this form: `line` without the next literal. Returns the options of the next
-/// message (RFC 3502); `None` at the end of the command.
+/// Parses `line`, the text that follows a message literal of this form, up to but not including the next
+/// literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
 pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<Option<AppendOptions>> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;
@@ -105,10 +105,10 @@ pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<
     cursor.append_options(has_literal).map(Some)
 }
 
-/// What follows a text within a message of several parts.
+/// What follows a TEXT part in a CATENATE list.
 #[derive(Debug)]
 pub struct NextParts {
-    /// Parts of stored messages.
+    /// URLs of parts of stored messages.
     pub urls: Vec<String>,
     /// What comes after them.
     pub end: PartsEnd,
@@ -125,7 +125,8 @@ pub enum PartsEnd {
     Command,
 }
 
-/// Parses what follows a text of this form in a message that consists of parts: `line` without the next literal.
+/// Parses `line`, the text that follows a TEXT part of this form in a CATENATE list, up to but not including
+/// the next literal.
 pub fn next_parts(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<NextParts> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;

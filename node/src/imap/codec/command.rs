@@ -93,7 +93,8 @@ pub enum Command {
         /// Requested items.
         items: Vec<StatusItem>,
     },
-    /// `APPEND` or `REPLACE` without a literal. Otherwise its messages are streamed separately.
+    /// `APPEND` or `REPLACE` without a literal. If the command has literals, its messages are streamed
+    /// separately.
     Append(AppendArguments),
     /// `COMPRESS DEFLATE` (RFC 4978).
     Compress,
@@ -200,7 +201,8 @@ impl Command {
         }
     }
 
-    /// Returns the name under which its duration is measured. Rare and fast commands share one.
+    /// Returns the label under which the command's duration is measured. Rare and fast commands share one
+    /// label.
     pub fn class(&self) -> &'static str {
         match self {
             Self::Select { .. } => "select",
@@ -276,8 +278,8 @@ pub struct AppendOptions {
     pub flags: Flags,
     /// Internal date; `None` for the current time.
     pub internal_date: Option<Timestamp>,
-    /// `CATENATE` (RFC 4469): the message consists of parts. These URLs precede the first text, which is a literal, or are
-    /// all of it.
+    /// `CATENATE` (RFC 4469): the message consists of parts. These are the URLs before the first TEXT part,
+    /// which is a literal. If there is no TEXT part, they make up the whole message.
     pub urls: Option<Vec<String>>,
     /// How the literal that follows is written.
     pub literal_form: LiteralForm,
@@ -286,7 +288,7 @@ pub struct AppendOptions {
 /// How the literal of a message, or of a part of it, is written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LiteralForm {
-    /// By itself.
+    /// As a plain literal.
     #[default]
     Plain,
     /// Within `UTF8 (` and `)` (RFC 6855 §4).
@@ -306,14 +308,14 @@ pub struct NotifyRequest {
     pub has_unknown_events: bool,
 }
 
-/// Events of the open mailbox: new and expunged messages, and others that are named.
+/// Requested events of the open mailbox. New and expunged messages are always included.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SelectedEvents {
     /// `SELECTED-DELAYED`: expunged messages are reported only during commands that allow it.
     pub is_delayed: bool,
     /// Whether to report new flags.
     pub flags: bool,
-    /// Data items to send of new messages.
+    /// Data items to send for each new message.
     pub items: Vec<FetchItem>,
 }
 
@@ -333,7 +335,7 @@ pub enum NotifyMailboxes {
     Personal,
     /// `SUBSCRIBED`.
     Subscribed,
-    /// `SUBTREE`: these and all below them.
+    /// `SUBTREE`: these mailboxes and all below them.
     Subtree(Vec<RawName>),
     /// `MAILBOXES`.
     Named(Vec<RawName>),
@@ -368,17 +370,17 @@ pub struct MultiSearch {
 /// Mailboxes that ESEARCH names.
 #[derive(Debug, PartialEq, Eq)]
 pub enum SearchSource {
-    /// The open one.
+    /// The open mailbox.
     Selected,
-    /// All of the user's account.
+    /// All mailboxes of the user's account.
     Personal,
-    /// Those that are subscribed.
+    /// The subscribed mailboxes.
     Subscribed,
-    /// These and all below them.
+    /// These mailboxes and all below them.
     Subtree(Vec<RawName>),
-    /// These and those immediately below them.
+    /// These mailboxes and those immediately below them.
     SubtreeOne(Vec<RawName>),
-    /// These.
+    /// Exactly these mailboxes.
     Named(Vec<RawName>),
 }
 
@@ -458,7 +460,7 @@ pub struct ListReturn {
     pub special_use: bool,
     /// Items of the `STATUS` response for each mailbox; none if empty.
     pub status: Vec<StatusItem>,
-    /// Annotations to return of each mailbox (RFC 9590).
+    /// Annotations to return for each mailbox (RFC 9590).
     pub metadata: Vec<MetadataName>,
 }
 
@@ -515,7 +517,7 @@ pub enum FetchItem {
     EmailId,
     /// `THREADID` (RFC 8474).
     ThreadId,
-    /// `PREVIEW` (RFC 8970), also with `LAZY`: nearly all previews are stored.
+    /// `PREVIEW` (RFC 8970). `LAZY` makes no difference, because nearly all previews are stored.
     Preview,
     /// `ENVELOPE`.
     Envelope,

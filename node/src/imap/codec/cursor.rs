@@ -34,7 +34,8 @@ pub fn is_astring_char(byte: u8) -> bool {
 }
 
 fn is_list_char(byte: u8) -> bool {
-    // Non-ASCII octets exceed the grammar: some clients send UTF-8 names unquoted.
+    // Non-ASCII octets are accepted although the grammar forbids them, because some clients send UTF-8 names
+    // unquoted.
     is_astring_char(byte) || matches!(byte, b'%' | b'*') || byte >= 0x80
 }
 
@@ -278,8 +279,9 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Parses a `flag-list`; with `bare`, also flags without parentheses (STORE). Ignores `\Recent`, which old
-    /// clients send back (RFC 3501 §2.3.2), and system flags of other servers: mail that moves in has them.
+    /// Parses a `flag-list`; with `bare`, also flags without parentheses (STORE). Ignores `\Recent`, which
+    /// old clients send back (RFC 3501 §2.3.2), and the system flags of other servers, which occur in
+    /// migrated mail.
     pub fn flags(&mut self, bare: bool) -> Parse<Flags> {
         let mut flags = Flags::default();
         if self.peek() == Some(b'(') {

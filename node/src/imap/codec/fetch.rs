@@ -152,7 +152,7 @@ impl Cursor<'_> {
         Ok(part)
     }
 
-    /// Parses a section in brackets that is all of the input.
+    /// Parses an input that consists of exactly one section in brackets.
     pub fn whole_section(&mut self) -> Parse<Section> {
         let section = self.section()?;
         self.end().map(|()| section)

@@ -40,8 +40,8 @@ pub enum Frame {
         /// The message literal.
         literal: LiteralHead,
     },
-    /// The command is rejected. It ends with the literal, which a client that waits for `+` will not send,
-    /// but any other client will.
+    /// The command is rejected at a literal. A client that waits for `+` will not send that literal, but any
+    /// other client will.
     Refused {
         /// Length up to and including the CRLF before the literal.
         octets: usize,
@@ -54,7 +54,7 @@ pub enum Frame {
     },
     /// The command exceeds the limit.
     TooLong {
-        /// Start of the line that exceeds it. The command may go on after that line with literals.
+        /// Start of the line that exceeds the limit. The command may continue after that line with literals.
         line: usize,
     },
 }
@@ -141,7 +141,7 @@ fn literal_head(line: &[u8]) -> Option<(usize, LiteralHead)> {
     literal_opening(line.strip_suffix(b"\r\n")?)
 }
 
-/// The same with the position of the literal in the line.
+/// Like `literal_at_end`, but also returns the position of the literal in the line.
 pub fn literal_opening(line: &[u8]) -> Option<(usize, LiteralHead)> {
     let inner = line.strip_suffix(b"}")?;
     let (inner, synchronizing) = match inner.strip_suffix(b"+") {

@@ -1,5 +1,6 @@
-//! Encodes and decodes mailbox names: UTF-8 once IMAP4rev2 or UTF8=ACCEPT is enabled (RFC 9051 §5.1, RFC 6855),
-//! modified UTF-7 before (RFC 3501 §5.1.3, RFC 9051 appendix A.1). The mail store checks whether a name is valid.
+//! Encodes and decodes mailbox names. They are in UTF-8 once IMAP4rev2 or UTF8=ACCEPT is enabled
+//! (RFC 9051 §5.1, RFC 6855), and in modified UTF-7 until then (RFC 3501 §5.1.3, RFC 9051 appendix A.1). The
+//! mail store checks whether a name is valid.
 
 use base64::Engine as _;
 use base64::alphabet::IMAP_MUTF7;

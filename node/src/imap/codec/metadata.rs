@@ -5,8 +5,8 @@ use super::cursor::{Cursor, Parse, SyntaxError};
 use crate::limits;
 
 impl Cursor<'_> {
-    /// Parses the arguments after `GETMETADATA `. The options may precede the mailbox, as in the grammar, or follow it,
-    /// as in the examples.
+    /// Parses the arguments after `GETMETADATA `. The options may precede the mailbox, as in the RFC's
+    /// grammar, or follow it, as in its examples.
     pub(super) fn get_metadata(&mut self) -> Parse<GetMetadata> {
         let mut command = GetMetadata::default();
         if self.peek() == Some(b'(') {
@@ -23,7 +23,7 @@ impl Cursor<'_> {
         command.entries = match self.peek() {
             Some(b'(') => self.metadata_names()?,
             _ => {
-                // Some clients leave out the parentheses, as one example does.
+                // Some clients leave out the parentheses, as one example in the RFC does.
                 let mut entries = vec![self.metadata_name()?];
                 while entries.len() < limits::IMAP_METADATA_ENTRIES && self.take(b' ') {
                     entries.push(self.metadata_name()?);
@@ -107,7 +107,7 @@ impl MetadataName {
             Some(rest) => (true, rest),
             None => (false, name.strip_prefix("/shared")?),
         };
-        // The prefix alone names no entry, but those below it.
+        // The prefix alone is not the name of an entry, but it selects the entries below it.
         let is_path =
             rest.is_empty() || rest.starts_with('/') && !rest.ends_with('/') && !rest.contains("//");
         is_path.then(|| Self { is_private, path: rest.to_owned() })

@@ -17,7 +17,7 @@ struct ParsedEvents {
 }
 
 impl Events {
-    /// Returns the events of both.
+    /// Returns the events that are in either set.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
         Self {

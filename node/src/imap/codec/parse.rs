@@ -55,7 +55,7 @@ pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
     cursor.take_word("REPLACE ").then(|| (tag, cursor.replace_head(uid, true)))
 }
 
-/// Returns whether the command that begins like this may contain a literal8.
+/// Returns whether the command that begins with `line` may contain a literal8.
 pub fn takes_literal8(line: &[u8]) -> bool {
     let mut cursor = Cursor::new(line);
     tag(&mut cursor).is_ok() && cursor.take_word("SETMETADATA ")

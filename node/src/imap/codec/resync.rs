@@ -12,7 +12,8 @@ use super::sequence_set::SequenceSet;
 pub struct Resync {
     /// Last known UIDVALIDITY.
     pub uid_validity: NonZeroU32,
-    /// Last known HIGHESTMODSEQ. Some clients send 0, which the grammar excludes, and expect everything.
+    /// Last known HIGHESTMODSEQ. Some clients send 0, which the grammar excludes, and expect to get all
+    /// changes.
     pub modseq: ModSeq,
     /// Known UIDs; `None` for all.
     pub known_uids: Option<SequenceSet>,

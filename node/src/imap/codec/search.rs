@@ -149,7 +149,7 @@ impl Cursor<'_> {
             "SAVEDSINCE" => SearchKey::SavedSince(self.date()?),
             "EMAILID" => SearchKey::EmailId(self.object_id()?),
             "THREADID" => {
-                // No message has one.
+                // No message has a THREADID, so this key matches nothing.
                 self.object_id()?;
                 not(SearchKey::All)
             }

@@ -14,7 +14,8 @@ use crate::limits::{IMAP_COLUMN_CACHE_OCTETS, IMAP_COLUMN_IDLE, IMAP_COLUMN_OCTE
 /// Memory of a cache entry without its values.
 const ENTRY_OCTETS: usize = 512;
 
-/// Identifies a column. Within one UIDVALIDITY a UID always names the same message.
+/// Identifies a column. The key includes UIDVALIDITY, because a UID names the same message only within one
+/// UIDVALIDITY.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in crate::imap) struct ColumnKey {
     pub(in crate::imap) mailbox: MailboxKey,
@@ -25,9 +26,9 @@ pub(in crate::imap) struct ColumnKey {
 /// The columns that the sessions of this node have used lately.
 pub struct ColumnCache {
     columns: Cache<ColumnKey, Arc<Column>>,
-    /// Hashes identifiers and subjects for THREAD. Its keys are random, so that no message can be written to collide
-    /// with another. Among a million messages with ten references each, two different identifiers are equal with a
-    /// probability of one in 300,000.
+    /// Hashes identifiers and subjects for THREAD. Its keys are random, so that a sender cannot craft a
+    /// collision. Among a million messages with ten references each, the probability of any collision is one
+    /// in 300,000.
     pub(in crate::imap) hashes: RandomState,
 }
 

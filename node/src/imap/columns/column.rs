@@ -1,18 +1,20 @@
-//! One value of many messages, in the order of their UIDs.
+//! A column: one value, such as the subject, for each of many messages, in the order of their UIDs.
 
 use std::ops::Range;
 
 use sterna_storage::types::{Uid, UidSet};
 
-/// Values of some messages of a mailbox. It may lack messages, and have expunged ones.
+/// Values of some messages of a mailbox. A column may lack some messages, and may still contain expunged
+/// ones.
 #[derive(Debug, Default)]
 pub(in crate::imap) struct Column {
     /// Ascending.
     uids: Vec<Uid>,
-    /// All values in one buffer, and the end of each.
+    /// All values, concatenated in one buffer. `ends` has the end offset of each.
     values: Vec<u8>,
     ends: Vec<usize>,
-    /// For each message a number that compares like its value. Empty unless the column is for SORT.
+    /// For each message, a number that sorts in the same order as its value. Empty unless the column is for
+    /// SORT.
     ranks: Vec<u32>,
 }
 
@@ -46,12 +48,13 @@ impl Column {
         self.ranks[at]
     }
 
-    /// Returns position and UID of the messages of a set that the column has, ascending.
+    /// Returns the position and UID of each message that is both in the set and in the column, in ascending
+    /// order.
     pub(in crate::imap) fn entries<'c>(&'c self, set: &'c UidSet) -> impl Iterator<Item = (usize, Uid)> + 'c {
         self.spans(set).flatten().map(|at| (at, self.uids[at]))
     }
 
-    /// Returns the messages of a set that the column has.
+    /// Returns the messages that are both in the set and in the column.
     pub(in crate::imap) fn covered(&self, set: &UidSet) -> UidSet {
         if self.covers(set) { set.clone() } else { self.entries(set).map(|(_, uid)| uid).collect() }
     }
@@ -71,8 +74,9 @@ impl Column {
         set.ranges().map(move |range| before(&|uid| uid < range.start())..before(&|uid| uid <= range.end()))
     }
 
-    /// Returns a column with the messages of this one for which `keep` is true, and those of `added`, which are
-    /// others. With `is_ranked` both this column and the result have ranks.
+    /// Returns a new column with the messages of this column for which `keep` is true, and the messages of
+    /// `added`. No message may be in both columns. If `is_ranked` is set, this column has ranks and the
+    /// result gets ranks too.
     pub(in crate::imap) fn merged(&self, keep: impl Fn(Uid) -> bool, added: &Self, is_ranked: bool) -> Self {
         let mut merged = Self::default();
         merged.uids.reserve_exact(self.len() + added.len());
@@ -102,7 +106,8 @@ impl Column {
 
     fn ranks_from(&self, mut order: Vec<(u32, u32)>) -> Vec<u32> {
         let value = |(_, at): &(u32, u32)| self.value(*at as usize);
-        // The second sort finds the messages with a former rank in order, and compares each of them only once.
+        // The first sort orders the messages by their former rank. The second sort then finds those messages
+        // already in order, and compares each of them only once.
         order.sort_unstable();
         order.sort_by(|left, right| value(left).cmp(value(right)));
         let mut ranks = vec![0; order.len()];

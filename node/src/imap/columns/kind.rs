@@ -35,7 +35,7 @@ pub(in crate::imap) enum EnvelopeField {
     InReplyTo,
 }
 
-/// What the values of a message are made from.
+/// The data from which the column values of a message are computed.
 #[derive(Clone, Copy)]
 pub(in crate::imap) struct ValueSource<'m> {
     pub(in crate::imap) record: &'m MessageMetadata,
@@ -51,7 +51,7 @@ impl ColumnKind {
     /// The size, in octets.
     pub(in crate::imap) const SIZE: Self = Self::Sort(SortKey::Size);
 
-    /// Whether the record alone does not give the value.
+    /// Whether computing the value needs the message's summary in addition to its record.
     pub(in crate::imap) fn needs_summary(self) -> bool {
         self != Self::ARRIVAL && self != Self::SIZE
     }
@@ -81,7 +81,8 @@ pub(in crate::imap) fn number_of(value: &[u8]) -> i64 {
 }
 
 impl EnvelopeField {
-    /// Appends the text of the field, or of each of its addresses, each after its length.
+    /// Appends the text of the field, or the text of each of its addresses. Each text is preceded by its
+    /// length.
     pub(in crate::imap) fn write(self, summary: &Summary<'_>, out: &mut Vec<u8>) {
         let envelope = &summary.envelope;
         let (addresses, text): (&[HeaderAddress<'_>], _) = match self {
@@ -142,7 +143,8 @@ impl ThreadMessage {
     /// Octets of a value before its hashes.
     const HEAD_OCTETS: usize = 17;
 
-    /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references; 0 for none.
+    /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references; a
+    /// missing one is written as 0.
     fn encode(from: ValueSource<'_>, out: &mut Vec<u8>) {
         let envelope = from.summary.map(|summary| &summary.envelope);
         let subject = envelope.and_then(|envelope| envelope.subject.as_deref());

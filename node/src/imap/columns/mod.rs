@@ -1,4 +1,4 @@
-//! Values of all messages of a mailbox, by which SEARCH, SORT and THREAD compare them. Messages never change, so a
+//! The values by which SEARCH, SORT and THREAD compare the messages of a mailbox. Messages never change, so a
 //! node keeps these values in memory, and later commands read only the messages that are new.
 //!
 //! In reading order: `kind` (which values there are), `column` (one value of many messages), `cache`.

@@ -130,7 +130,7 @@ impl ImapConnection {
         Ok((staged, held))
     }
 
-    /// Reads on after a message: to the end of the command, or to the next message.
+    /// Continues reading after a message, up to the end of the command or the next message.
     async fn next_message(
         &mut self,
         head: &AppendArguments,
@@ -152,7 +152,7 @@ impl ImapConnection {
         }
     }
 
-    /// Refuses another message after the last one that the command may have.
+    /// Refuses the next message if the command already has the maximum number of messages.
     async fn check_next(
         &mut self,
         next: Next,
@@ -171,7 +171,7 @@ impl ImapConnection {
         Ok(Next::Refused(status))
     }
 
-    /// Reads the literal. Memory is reserved as octets arrive, not as they were announced. If there is not
+    /// Reads the literal. Memory is reserved as octets arrive, not for the announced size. If there is not
     /// enough, the rest of the literal is read and dropped.
     pub(super) async fn receive(
         &mut self,
@@ -199,8 +199,9 @@ impl ImapConnection {
             message.extend_from_slice(&self.input[..here]);
             self.input.advance(here);
         }
-        // A literal of `BODY[]` must not contain NUL (RFC 9051 §9, `CHAR8`). In a literal8 it is part of an
-        // attachment; elsewhere it means nothing (RFC 7103 §7.6), and old messages must be able to move in.
+        // A literal of `BODY[]` must not contain NUL (RFC 9051 §9, `CHAR8`). In a literal8, a NUL is part of
+        // an attachment, so the message is refused. Elsewhere a NUL has no meaning (RFC 7103 §7.6) and is
+        // removed, so that old messages can be migrated.
         if literal.binary && message.contains(&0) {
             let why = "Messages with NUL are not kept: encode them in base64";
             return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));
@@ -222,7 +223,7 @@ impl ImapConnection {
     }
 }
 
-/// Returns when a literal of this size must have arrived.
+/// Returns the deadline for receiving a literal of this size.
 pub(super) fn literal_deadline(octets: u64) -> Instant {
     let slowest = std::time::Duration::from_secs(octets / limits::IMAP_LITERAL_RATE);
     Instant::now() + limits::IMAP_LITERAL_IDLE_TIMEOUT + slowest

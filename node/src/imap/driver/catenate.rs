@@ -15,7 +15,7 @@ use crate::limits;
 /// The message, and what follows it in the command.
 pub(super) type Composed = (Bytes, Reservation, Next);
 
-/// Why there is no message. The rest of the command was read.
+/// Why the message was refused. The rest of the command has been read.
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
@@ -95,8 +95,8 @@ impl ImapConnection {
         part.read(message).await
     }
 
-    /// Reads and drops the rest of the command, from a literal that was not accepted. A client that waits for `+` sends
-    /// nothing more.
+    /// Reads and drops the rest of the command, starting at a literal that was not accepted. A client that
+    /// waits for `+` sends nothing more.
     pub(super) async fn skip_parts(&mut self, literal: Option<LiteralHead>) -> Result<(), CloseReason> {
         match literal.filter(|literal| !literal.synchronizing) {
             Some(literal) => {

@@ -62,7 +62,7 @@ pub(super) struct ImapConnection {
     pub(super) output: Vec<u8>,
     framer: Framer,
     opened: Instant,
-    /// When it closes during a graceful shutdown.
+    /// When this connection closes during a graceful shutdown.
     turn: ShutdownSlot,
     /// When the current command began to arrive, or the last one ended.
     active: Instant,
@@ -184,8 +184,8 @@ impl ImapConnection {
         self.active + if self.input.is_empty() { idle } else { limits::IMAP_COMMAND_TIMEOUT }
     }
 
-    /// Waits for at least one more octet. With `between` (no command in progress) a graceful shutdown closes
-    /// the connection.
+    /// Waits for at least one more octet. If `between` is set, no command is in progress, and a graceful
+    /// shutdown closes the connection.
     pub(super) async fn read_more(&mut self, deadline: Instant, between: bool) -> Result<(), CloseReason> {
         if between && self.output.capacity() > 0 {
             self.output = Vec::new();
@@ -218,7 +218,8 @@ impl ImapConnection {
         Output::new(&mut self.connection, &mut self.output, timeout).flush().await
     }
 
-    /// Waits for a line of a dialogue within a command, and returns it without its line end.
+    /// Waits for a line that the client sends within a command, such as a SASL response. Returns it without
+    /// its line end.
     pub(super) async fn line(&mut self) -> Result<BytesMut, CloseReason> {
         loop {
             if let Some(line) = self.line_at_hand()? {
@@ -229,7 +230,7 @@ impl ImapConnection {
         }
     }
 
-    /// Returns such a line if it has already arrived.
+    /// Like `line`, but does not wait: returns the line only if it has already arrived.
     pub(super) fn line_at_hand(&mut self) -> Result<Option<BytesMut>, CloseReason> {
         let Some(end) = self.input.iter().position(|byte| *byte == b'\n') else {
             let too_long = self.input.len() > limits::IMAP_COMMAND_OCTETS_BEFORE_LOGIN;
@@ -288,7 +289,7 @@ impl ImapConnection {
             Command::Authenticate { mechanism, initial } => {
                 Box::pin(self.authenticate(tag, &mechanism, initial.as_deref())).await
             }
-            // All its parts are in stored messages.
+            // The command has no literal: all parts of its message come from stored messages.
             Command::Append(arguments) => Box::pin(self.append(tag, arguments, None)).await,
             Command::Compress => Box::pin(self.compress(tag)).await,
             Command::Unauthenticate => self.unauthenticate(tag),
@@ -379,7 +380,8 @@ impl ImapConnection {
         Ok(())
     }
 
-    /// RFC 4978. A login is required, so that no password is ever compressed together with other text.
+    /// Starts compression (RFC 4978). A login is required, so that no password is ever compressed together
+    /// with other text.
     async fn compress(&mut self, tag: &str) -> Result<(), CloseReason> {
         if self.connection.is_compressed() {
             let active = StatusResponse::no("COMPRESSIONACTIVE", "The connection is compressed already");
@@ -391,7 +393,7 @@ impl ImapConnection {
         Ok(())
     }
 
-    /// Returns to the state before login, with TLS (RFC 8437).
+    /// Returns to the state before login; TLS stays active (RFC 8437).
     fn unauthenticate(&mut self, tag: &str) -> Result<(), CloseReason> {
         if self.connection.is_compressed() {
             // Nothing marks the end of the client's compressed stream.

@@ -1,4 +1,4 @@
-//! Reads and drops what a client still sends of a command that was rejected before its end.
+//! Reads and drops the rest of a command that was rejected before the client had sent all of it.
 
 use bytes::Buf as _;
 
@@ -45,8 +45,8 @@ impl ImapConnection {
     }
 
     /// Answers a command that is rejected at a literal. A client that waits for `+` does not send the
-    /// literal. From any other client it is read and dropped, or the connection is closed if it is too large
-    /// (RFC 7888 §4).
+    /// literal. If the client does not wait, the literal is read and dropped, or the connection is closed if
+    /// it is too large (RFC 7888 §4).
     pub(super) async fn refuse_literal(
         &mut self,
         tag: Option<&str>,

@@ -1,6 +1,6 @@
 //! IDLE (RFC 9051 §6.3.13): reports mailbox changes as they happen. An idle connection holds no buffers, and
-//! of the mailbox only its position. While nothing changes, a periodic `* OK Still here` shows both sides,
-//! and the routers between them, that the connection is alive.
+//! only remembers which snapshot of the mailbox its client knows. While nothing changes, a periodic
+//! `* OK Still here` shows both sides, and the routers between them, that the connection is alive.
 
 use std::time::Duration;
 
@@ -33,7 +33,8 @@ impl ImapConnection {
         loop {
             self.check_account().await?;
             if rights.is_none() && self.is_in_shared_mailbox() {
-                // Before the rights are read again below, so that no change is missed. Boxed, to keep idle tasks small.
+                // The watch is set before the rights are read again below, so that no change is missed. The
+                // future is boxed to keep idle tasks small.
                 rights = Box::pin(self.watch_rights()).await;
             }
             if let Some(line) = self.line_at_hand()? {
@@ -121,14 +122,15 @@ impl ImapConnection {
     }
 }
 
-/// Waits until the watch completes, and removes it; forever if there is none.
+/// Waits until the watch completes, and removes it. Waits forever if there is no watch.
 async fn rights_changed(watch: &mut Option<Watch>) {
     match watch {
         Some(changed) => {
             let is_lost = changed.await.is_err();
             *watch = None;
             if is_lost {
-                // Boxed, as in `until`: each waiting connection would keep room for it.
+                // Boxed, as in `until`: otherwise the task of each waiting connection would include space for
+                // the timer.
                 Box::pin(tokio::time::sleep(RETRY)).await;
             }
         }

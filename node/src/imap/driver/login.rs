@@ -77,7 +77,7 @@ impl ImapConnection {
         self.verified(tag, &login, verified)
     }
 
-    /// Sends a challenge, and returns what follows from the client's response.
+    /// Sends a challenge, reads the client's response, and returns the next step of the exchange.
     async fn response(&mut self, exchange: &mut Exchange, challenge: &[u8]) -> Result<Step, CloseReason> {
         self.output.extend_from_slice(format!("+ {}\r\n", sasl::encode_line(challenge)).as_bytes());
         let line = self.line().await?;
@@ -101,7 +101,8 @@ impl ImapConnection {
                         tag,
                         Ok(StatusResponse::no("LIMIT", "The account has too many connections")),
                     )?;
-                    // Otherwise the connection would keep the place that is reserved for other accounts.
+                    // If the connection stayed open, it would occupy a slot that is reserved for other
+                    // accounts.
                     return Err(bye("Too many connections"));
                 }
                 tracing::info!(peer = %self.connection.peer, account = %account.address, "IMAP login");

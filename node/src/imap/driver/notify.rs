@@ -20,7 +20,8 @@ impl ImapConnection {
         deadline: Instant,
         waiting: Waiting,
     ) -> Result<(), CloseReason> {
-        // Outside of `self`, which reads from the connection at the same time.
+        // The watches are moved out of `self`, because `self` is borrowed to read from the connection while
+        // they are awaited.
         let mut watches = self.watches.take().map(|kept| kept.into_inner()).unwrap_or_default();
         let waited = self.notify_until_input(&mut watches, deadline, waiting).await;
         self.watches = Some(Box::new(Mutex::new(watches)));
@@ -55,7 +56,7 @@ impl ImapConnection {
                 () = until(retry) => {}
                 () = until(notice) => self.output.extend_from_slice(b"* OK Still here\r\n"),
                 () = until(Some(recheck)) => {
-                    // A watch may be lost.
+                    // Reads the mailboxes again at intervals, in case a watch was lost.
                     recheck = Instant::now() + IMAP_NOTIFY_RECHECK;
                     due.push(Target::Names(self.session.account().id));
                 }
@@ -63,7 +64,8 @@ impl ImapConnection {
         }
     }
 
-    /// Sends what has changed. Returns `false` if the store did not answer; then `due` has what is left.
+    /// Sends what has changed. Returns `false` if the store did not answer; `due` then contains the targets
+    /// that are still to be reported.
     async fn send_notifications(
         &mut self,
         watches: &mut Watches,
@@ -76,7 +78,7 @@ impl ImapConnection {
             let defers = is_delayed && waiting == Waiting::Command;
             notify::report_open(&mut call, if defers { Expunges::Defer } else { Expunges::Send }).await?;
             loop {
-                // Before the mailboxes are read, so that no change is missed.
+                // The watches are added before the mailboxes are read, so that no change is missed.
                 due.extend(watches.add(&call).await?);
                 if due.iter().any(|target| !matches!(target, Target::Mailbox(_))) {
                     notify::report_others(&mut call).await?;

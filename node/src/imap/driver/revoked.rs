@@ -1,4 +1,4 @@
-//! Closes the sessions of an account that was disabled, deleted or got another password.
+//! Closes the sessions of an account that was disabled or deleted, or that got a new password.
 
 use super::connection::{CloseReason, ImapConnection, bye};
 use sterna_gateway::login::session_validity::{self, SessionValidity};

@@ -40,14 +40,16 @@ pub(super) struct Watches {
 }
 
 impl Watches {
-    /// Waits for the next change. The watch ends with it. `None` if there are no watches.
+    /// Waits for the next change and returns its target. This ends the watch of that target. Returns `None`
+    /// if there are no watches.
     pub(super) async fn next(&mut self) -> Option<Target> {
         let target = self.running.next().await?;
         self.targets.remove(&target);
         Some(target)
     }
 
-    /// Adds the missing watches, and returns what they observe: it may have changed before.
+    /// Adds the missing watches and returns their targets. The caller must read these targets, because they
+    /// may have changed before the watches began.
     pub(super) async fn add(&mut self, call: &CommandContext<'_>) -> CommandResult<Vec<Target>> {
         let wanted = wanted(call);
         let missing: Vec<Target> = wanted.difference(&self.targets).copied().collect();

@@ -22,8 +22,8 @@ pub struct CapabilityInput {
 }
 
 // LITERAL+ includes LITERAL-, and the two must not be announced together (RFC 7888 §5); IMAP4rev2 implies
-// LITERAL- anyway. BINARY announces all of RFC 3516: IMAP4rev2 includes FETCH, but not APPEND. IDLE needs a
-// login, but some clients look for it only before.
+// LITERAL- anyway. BINARY is announced because IMAP4rev2 includes only the FETCH part of RFC 3516, not the
+// APPEND part. IDLE needs a login, but some clients look for it only before they log in.
 const ALWAYS: &str = "IMAP4rev2 IMAP4rev1 LITERAL+ SASL-IR ENABLE ID IDLE";
 const LOGGED_IN: &str = "NAMESPACE UIDPLUS UNSELECT MOVE CHILDREN SPECIAL-USE CREATE-SPECIAL-USE \
      LIST-EXTENDED LIST-STATUS ESEARCH SEARCHRES BINARY CONDSTORE QRESYNC STATUS=SIZE SORT SORT=DISPLAY ESORT \

@@ -1,5 +1,6 @@
 //! Mailbox names as a user sees them: the user's own, and those of other accounts below two roots (RFC 2342).
-//! `Other Users/ann@example.org/INBOX` is Ann's INBOX, `Shared/support@example.org/INBOX` that of a team.
+//! `Other Users/ann@example.org/INBOX` is Ann's INBOX, and `Shared/support@example.org/INBOX` is the INBOX of
+//! a team.
 
 use std::fmt;
 
@@ -13,7 +14,7 @@ pub const OTHER_USERS: &str = MailboxName::OTHER_USERS;
 /// Root of the names of shared mailboxes, which belong to teams.
 pub const SHARED: &str = MailboxName::SHARED;
 
-/// A mailbox of an account, as its user or another one sees it.
+/// A mailbox of an account, as its owner or another user sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailboxPath {
     /// The account that owns the mailbox.
@@ -35,12 +36,13 @@ impl MailboxPath {
         Self { account: owner.id, prefix: prefix(owner).into(), name }
     }
 
-    /// Whether the mailbox belongs to another account than the user's.
+    /// Whether the mailbox belongs to an account other than the user's.
     pub fn is_shared(&self) -> bool {
         !self.prefix.is_empty()
     }
 
-    /// Whether the user can have `\Seen` flags of its own there. All members of a team see the same.
+    /// Whether the user can have per-user `\Seen` flags in this mailbox. In a team's mailbox, all members
+    /// share the same flags.
     pub fn allows_own_seen(&self) -> bool {
         self.prefix.starts_with(OTHER_USERS)
     }
@@ -57,19 +59,20 @@ impl fmt::Display for MailboxPath {
     }
 }
 
-/// Returns what precedes the names of an account's mailboxes for other users.
+/// Returns the prefix under which other users see the mailboxes of an account.
 pub fn prefix(owner: &Account) -> String {
     let address = owner.address.to_string().replace('%', "%25").replace('/', "%2F");
     format!("{}/{address}/", root(owner))
 }
 
-/// Returns the root of the names of an account's mailboxes for other users.
+/// Returns the root under which other users see the mailboxes of an account.
 pub fn root(owner: &Account) -> &'static str {
     if owner.shared { SHARED } else { OTHER_USERS }
 }
 
-/// Splits the name of a mailbox of another account into the address and the rest, which may be empty. Returns `None` for
-/// other names: a user may have mailboxes below the roots too, but not with an address in second place.
+/// Splits the name of a mailbox of another account into the address and the rest, which may be empty. Returns
+/// `None` for other names. A user's own mailboxes may be below these roots too, but their second level cannot
+/// be an address.
 pub fn split_shared(text: &str) -> Option<(Option<Address>, &str)> {
     let below = [OTHER_USERS, SHARED].iter().find_map(|root| text.strip_prefix(root)?.strip_prefix('/'))?;
     let (address, rest) = below.split_once('/').unwrap_or((below, ""));

@@ -1,4 +1,5 @@
-//! What a client wants to know at all times (RFC 5465), and what it knows of the mailboxes that are not open.
+//! State of NOTIFY (RFC 5465): the events that a client has requested, and what it knows of the mailboxes
+//! that are not open.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -17,9 +18,9 @@ pub struct Notify {
     pub known: BTreeMap<MailboxName, KnownMailbox>,
     /// Annotations of the server that the client knows.
     pub server_metadata: Vec<KnownAnnotation>,
-    /// Names that this client has changed itself: it gets no notification of that.
+    /// Names that this client has changed itself. It is not notified of its own changes.
     pub own_changes: HashSet<String>,
-    /// UIDs of the open mailbox from which on the requested data items were not sent yet.
+    /// The lowest UID of the open mailbox for which the requested data items were not sent yet.
     pub next_uid: u32,
 }
 
@@ -33,23 +34,23 @@ pub struct Group {
 
 /// The mailboxes to which a group of events applies.
 pub enum Scope {
-    /// Those of the user's account.
+    /// The mailboxes of the user's account.
     Personal,
-    /// Those that are subscribed.
+    /// The subscribed mailboxes.
     Subscribed,
-    /// These, and all below them.
+    /// These mailboxes and all below them.
     Subtree(Vec<MailboxName>),
-    /// These.
+    /// Exactly these mailboxes.
     Named(Vec<MailboxName>),
 }
 
-/// Name and hash of the value of an annotation.
+/// The name of an annotation, and a hash of its value.
 pub type KnownAnnotation = (String, u64);
 
 /// What a client knows of a name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct KnownMailbox {
-    /// The mailbox; `None` if the name is only subscribed, or has mailboxes below it.
+    /// The mailbox; `None` if the name is only a subscription or a superior of other mailboxes.
     pub mailbox: Option<MailboxKey>,
     /// The user's rights on it.
     pub rights: Rights,

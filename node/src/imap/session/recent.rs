@@ -1,5 +1,5 @@
-//! `\Recent` for IMAP4rev1 clients (RFC 3501 §2.3.2). The store keeps which messages were reported; this node
-//! remembers it too, so that the store is asked only when there are new messages.
+//! `\Recent` for IMAP4rev1 clients (RFC 3501 §2.3.2). The store records which messages were reported as
+//! recent. This node caches that, so that the store is asked only when there are new messages.
 
 use moka::sync::Cache;
 use sterna_storage::Result;
@@ -8,7 +8,7 @@ use sterna_storage::types::{AccountId, MailboxId};
 
 use crate::limits;
 
-/// For each mailbox a UID below which all messages were reported to a session.
+/// For each mailbox, a UID below which all messages were reported to a session.
 #[derive(Debug, Clone)]
 pub struct RecentMarks(Cache<(AccountId, MailboxId), u32>);
 
@@ -35,7 +35,7 @@ impl RecentMarks {
             true => store.claim_recent(mailbox.0, mailbox.1, uid_next).await?,
             false => store.first_recent(mailbox.0, mailbox.1).await?,
         };
-        // A mark never moves back, so an older one in this cache costs only another read.
+        // A mark never moves back, so a stale mark in this cache only costs another read from the store.
         self.0.insert(mailbox, if claims { first.max(uid_next) } else { first });
         Ok(first.min(uid_next))
     }

@@ -25,12 +25,13 @@ pub struct Selected {
     pub acl_revision: u64,
     /// The node's live view of the mailbox, as the user sees it.
     pub view: UserView,
-    /// Notifies of its changes. While it exists, the view contains commits of other nodes too.
+    /// Signals changes of the mailbox. While this receiver exists, the view contains commits of other nodes
+    /// too.
     pub updates: watch::Receiver<u64>,
     /// The snapshot that the client knows. Every sequence number that it uses is a position in it.
     pub client_view: Arc<Snapshot>,
-    /// The client knows of all changes up to here. Less than the MODSEQ of `client_view` while the report of
-    /// expunged messages is deferred.
+    /// The client knows of all changes up to this MODSEQ. It is lower than the MODSEQ of `client_view` while
+    /// EXPUNGE responses are deferred.
     pub complete_modseq: ModSeq,
     /// Whether it was opened by EXAMINE.
     pub read_only: bool,
@@ -64,9 +65,9 @@ impl Selected {
         MailboxKey { account: self.path.account, mailbox: self.mailbox }
     }
 
-    /// Makes `newer` the client's view and appends the untagged responses for the changes, except for new
-    /// flags: there may be very many. Returns the sequence numbers of messages with new flags, for
-    /// [`Self::write_change`].
+    /// Makes `newer` the client's view and appends the untagged responses for the changes. Flag changes are
+    /// left out, because there may be very many of them. Returns the sequence numbers of messages with new
+    /// flags, for [`Self::write_change`].
     #[must_use]
     pub fn advance(&mut self, newer: &Arc<Snapshot>, telling: UpdateOptions, out: &mut Vec<u8>) -> Vec<u32> {
         if Arc::ptr_eq(&self.client_view, newer) {
@@ -193,7 +194,7 @@ pub fn write_permanent_flags(out: &mut Vec<u8>, selected: &Selected) {
     out.extend_from_slice(b")] Flags that are kept\r\n");
 }
 
-/// Writes those of the system flags and the mailbox's keywords that the mask has, without parentheses.
+/// Writes the system flags and the mailbox's keywords that are in the mask, without parentheses.
 fn write_all_flags(out: &mut Vec<u8>, snapshot: &Snapshot, mask: FlagMask) {
     let start = out.len();
     let mut word = |name: &[u8]| {

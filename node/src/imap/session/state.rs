@@ -19,7 +19,7 @@ pub struct Session {
     pub selected: Option<Box<Selected>>,
     /// Enabled extensions.
     pub enabled: Enabled,
-    /// What the client wants to know at all times; `None` before the first NOTIFY.
+    /// The events that the client has requested with NOTIFY; `None` before the first NOTIFY.
     pub notify: Option<Box<Notify>>,
 }
 
@@ -61,7 +61,7 @@ impl Session {
         self.notify.as_ref().is_none_or(|notify| notify.selected.is_some())
     }
 
-    /// Whether this includes new flags.
+    /// Whether the client wants to know of flag changes in the open mailbox.
     pub fn wants_flags(&self) -> bool {
         let selected = self.notify.as_ref().map(|notify| notify.selected.as_ref());
         selected.is_none_or(|selected| selected.is_some_and(|events| events.flags))

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use quick_xml::escape::unescape;
 use quick_xml::events::BytesStart;
 
-/// Values by name. An absent one counts as empty, or as 0.
+/// Values by name. An absent attribute counts as empty, or as 0.
 pub(super) struct Attributes(HashMap<String, String>);
 
 impl Attributes {
@@ -13,8 +13,8 @@ impl Attributes {
         let mut all = HashMap::new();
         for attribute in element.attributes().with_checks(false) {
             let attribute = attribute?;
-            // hMailServer escapes `& " ' < >` and nothing else. Line ends are part of the value, so it is not normalized
-            // (XML 1.0 §3.3.3). A bare `&` comes from an editor, and stays.
+            // hMailServer escapes `& " ' < >` and nothing else. Line ends are part of the value, so it is not
+            // normalized (XML 1.0 §3.3.3). A bare `&` can only come from manual editing, and is kept.
             let value = unescape(&attribute.value).unwrap_or(attribute.value.clone());
             all.insert(attribute.key.0.to_owned(), value.into_owned());
         }

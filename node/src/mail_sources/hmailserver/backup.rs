@@ -1,4 +1,4 @@
-//! What a backup of hMailServer says. Names and addresses are unchecked text.
+//! The contents of a backup of hMailServer. Names and addresses are not validated.
 
 use sterna_storage::mailstore::Rights;
 use sterna_storage::types::Secret;
@@ -6,24 +6,24 @@ use sterna_storage::types::Secret;
 use super::rule::Rule;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 
-/// First level of all public folders. Below it none gets a special use: mail in Trash would expire, and a right on INBOX
-/// would allow to send as the mailbox.
+/// First level of all public folders. Folders below it get no special use. Otherwise mail in a public Trash
+/// would expire, and a right on a public INBOX would allow a user to send as the mailbox.
 pub(super) const PUBLIC_LEVEL: &str = "Public";
 
-/// Decodes the name of a folder. One that is no modified UTF-7 stays as it is.
+/// Decodes the name of a folder. A name that is not valid modified UTF-7 is returned unchanged.
 pub(super) fn decode_name(name: String) -> String {
     decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name)
 }
 
-/// All that is imported, and the number of rules that are not.
+/// Everything that is imported, and the number of server-wide rules, which are not imported.
 #[derive(Debug, Default)]
 pub(crate) struct Backup {
     pub(crate) domains: Vec<Domain>,
-    /// Each after its superior.
+    /// Each folder comes after its superior.
     pub(crate) public_folders: Vec<Folder>,
     pub(crate) groups: Vec<Group>,
     pub(crate) naming: Naming,
-    /// Rules of the whole server.
+    /// Number of server-wide rules.
     pub(crate) rules: usize,
 }
 
@@ -79,21 +79,21 @@ pub(crate) struct Account {
     pub(crate) is_administrator: bool,
     pub(crate) password: Password,
     pub(crate) quota_octets: Option<u64>,
-    /// The address, and whether a copy stays.
+    /// The forwarding address, and whether the account keeps a copy.
     pub(crate) forward: Option<(String, bool)>,
     pub(crate) folders: Vec<Folder>,
     /// In the order in which they apply.
     pub(crate) rules: Vec<Rule>,
-    /// What it has that is not imported, such as `signature`.
+    /// Features of the account that are not imported, such as `signature`.
     pub(crate) left_out: Vec<&'static str>,
 }
 
 #[derive(Debug)]
 pub(crate) enum Password {
     Plain(Secret<String>),
-    /// In a form that logins can verify.
+    /// A hash in a form that logins can verify.
     Hash(Secret<String>),
-    /// With the reason.
+    /// The password cannot be imported, for this reason.
     Unusable(&'static str),
 }
 
@@ -121,13 +121,13 @@ pub(crate) struct Folder {
     pub(crate) is_subscribed: bool,
     /// In the order of their UIDs.
     pub(crate) messages: Vec<Message>,
-    /// Only public folders have any. Without them, those of the superior apply.
+    /// Only public folders have permissions. A folder without any inherits those of its superior.
     pub(crate) permissions: Vec<(Holder, Rights)>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Message {
-    /// Without a folder: `{GUID}.eml`.
+    /// The file name without a path: `{GUID}.eml`.
     pub(crate) file_name: String,
     pub(crate) uid: u64,
     /// One bit each: seen, deleted, flagged, answered, draft, and some that IMAP does not have.

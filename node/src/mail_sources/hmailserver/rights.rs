@@ -1,5 +1,6 @@
-//! Translates the permissions of a public folder into an access control list. In hMailServer a user has the rights of one
-//! permission alone: their own, or else that of their first group, or else that of anyone on the server.
+//! Translates the permissions of a public folder into an access control list. In hMailServer only one
+//! permission applies to a user: the user's own, or else the permission of the user's first group, or else
+//! the permission for anyone on the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +12,8 @@ use super::backup::{Folder, Group, Holder};
 /// Rights by user, and by whether they are taken away. The user is an address in lower case, or `anyone`.
 pub(crate) type Entries = BTreeMap<(String, bool), Rights>;
 
-/// Returns the list for a folder of a shared mailbox in `domain`, and what is left out. `accounts` has the addresses of all
-/// accounts that came from hMailServer, in lower case.
+/// Returns the access control list for a folder of a shared mailbox in `domain`, and what is left out.
+/// `accounts` has the addresses of all accounts that came from hMailServer, in lower case.
 pub(crate) fn public_rights(
     folder: &Folder,
     groups: &[Group],
@@ -50,7 +51,8 @@ pub(crate) fn public_rights(
         }
     }
     entries.retain(|_, rights| !rights.is_empty());
-    // Here `anyone` ends at the domain.
+    // In Sterna `anyone` covers only the owner's domain, so accounts of other domains need entries of their
+    // own.
     let others: Vec<&String> = accounts
         .iter()
         .filter(|one| !anyone.is_empty() && !is_in_domain(one) && !named.contains_key(*one))

@@ -2,12 +2,12 @@
 
 use super::attributes::Attributes;
 
-/// All rules that match a message apply, in their order, until one stops.
+/// A rule. All rules that match a message apply in their order, until one of them has the action `Stop`.
 #[derive(Debug)]
 pub(crate) struct Rule {
     pub(super) name: String,
     pub(super) is_active: bool,
-    /// Whether all criteria must match, or one. Without criteria the rule never applies.
+    /// Whether all criteria must match, instead of at least one. Without criteria the rule never applies.
     pub(super) needs_all: bool,
     pub(super) criteria: Vec<Criterion>,
     pub(super) actions: Vec<Action>,
@@ -25,13 +25,14 @@ pub(super) enum Field {
     /// The first field with this name. A missing one counts as empty.
     Header(String),
     Body,
-    /// In octets.
+    /// The size of the message, in octets.
     Size,
-    /// Sieve has no such test: what it is.
+    /// A test that Sieve does not have, with its description.
     Other(&'static str),
 }
 
-/// Only regular expressions regard case. They and wildcards must match the whole value.
+/// How a value is compared. Only regular expressions are case-sensitive. Regular expressions and wildcards
+/// must match the whole value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comparison {
     Equals,
@@ -47,7 +48,7 @@ pub(super) enum Comparison {
 
 #[derive(Debug)]
 pub(super) enum Action {
-    /// Overrides every move.
+    /// Deletes the message. This overrides every move.
     Delete,
     /// Sends a copy to this address.
     Forward(String),
@@ -56,7 +57,8 @@ pub(super) enum Action {
         subject: String,
         body: String,
     },
-    /// To this path, in modified UTF-7. The last move counts.
+    /// Moves the message to this path, which is in modified UTF-7. If several moves apply, the last one
+    /// counts.
     Move(String),
     /// Skips the later rules, but not the other actions of this one.
     Stop,
@@ -64,7 +66,7 @@ pub(super) enum Action {
         name: String,
         value: String,
     },
-    /// Sieve has no such action: what it does.
+    /// An action that Sieve does not have, with its description.
     Other(&'static str),
 }
 

@@ -21,7 +21,7 @@ if string :is "${delete}" "yes" {
 }
 "#;
 
-/// What can be in the name of a folder, as `%YEAR%`.
+/// Placeholders that the name of a folder can contain, written like `%YEAR%`.
 const DATE_PARTS: [&str; 3] = ["year", "month", "day"];
 
 /// The script of an account.
@@ -29,13 +29,14 @@ const DATE_PARTS: [&str; 3] = ["year", "month", "day"];
 pub(crate) struct Translation {
     /// `None` if no rule can be translated.
     pub(crate) script: Option<String>,
-    /// Each rule that is not in it, with the reason.
+    /// Each rule that is missing from the script, with the reason.
     pub(crate) left_out: Vec<String>,
-    /// Whether it may delete or forward mail that a rule which is left out has kept from the later rules.
+    /// Whether the script may delete or forward mail that hMailServer did not, because a rule that is left
+    /// out used to stop that mail from reaching the later rules.
     pub(crate) needs_review: bool,
 }
 
-/// What the folder in a rule means.
+/// Maps the folder in a rule to a mailbox.
 pub(crate) struct Folders<'a> {
     pub(crate) account: &'a Account,
     pub(crate) naming: &'a Naming,
@@ -43,7 +44,7 @@ pub(crate) struct Folders<'a> {
     pub(crate) mailbox: &'a dyn Fn(Vec<String>) -> String,
 }
 
-/// Translates each rule as a whole or not at all: a part of it might do harm.
+/// Translates each rule as a whole or not at all, because a partly translated rule might do harm.
 pub(crate) fn translate(folders: &Folders<'_>) -> Translation {
     let (mut rules, mut left_out) = (String::new(), Vec::new());
     let (mut may_have_stopped, mut has_lost_stop, mut needs_review) = (false, false, false);
@@ -89,7 +90,8 @@ fn translate_rule(rule: &Rule, folders: &Folders<'_>, may_have_stopped: bool) ->
         }
     }
     text += "}\n";
-    // Finds invalid names of fields, and regular expressions that only Boost understands.
+    // Parsing the script finds invalid field names, and regular expressions that only hMailServer's library,
+    // Boost, understands.
     match Script::parse(&[BEGINNING, &text].concat()) {
         Ok(_) => Ok(text),
         Err(error) => Err(error.reason),
@@ -121,7 +123,7 @@ fn test(criterion: &Criterion) -> Result<String, String> {
     }
 }
 
-/// Compares a header field, or without one the body.
+/// Returns a test that compares a header field, or the body if `header` is `None`.
 fn text_test(header: Option<&str>, comparison: Comparison, value: &str) -> Result<String, String> {
     let (how, key, may_match_empty) = match comparison {
         Comparison::Equals | Comparison::NotEquals => (":is", string(value), value.is_empty()),
@@ -144,8 +146,9 @@ fn text_test(header: Option<&str>, comparison: Comparison, value: &str) -> Resul
     Ok(if is_negated { format!("not {test}") } else { test })
 }
 
-/// Compares the number in a field, such as a spam score. For hMailServer other text is 0. For `i;ascii-numeric` it is
-/// infinite, as a negative number is, and fractions do not count (RFC 4790 §9.1.1).
+/// Returns a test that compares the number in a field, such as a spam score. hMailServer treats text that is
+/// not a number as 0. `i;ascii-numeric` treats such text and negative numbers as infinite, and ignores
+/// fractions (RFC 4790 §9.1.1). Regular expressions cover these cases.
 fn number_test(header: &str, comparison: Comparison, number: u32) -> String {
     let name = string(header);
     let matches = |pattern: &str| format!("header :index 1 :regex {name} \"{pattern}\"");

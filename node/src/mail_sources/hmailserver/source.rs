@@ -18,7 +18,8 @@ use crate::mail_sources::text;
 /// Flags in the order of their bits, lowest first.
 const FLAGS: [&str; 5] = ["\\Seen", "\\Deleted", "\\Flagged", "\\Answered", "\\Draft"];
 
-/// Paths by name in lower case: Windows ignores the case of names. The backup's text never becomes a path.
+/// Paths by name in lower case, because Windows ignores the case of names. Names from the backup are only
+/// looked up here and are never used to build a path.
 type Listing = HashMap<String, PathBuf>;
 
 /// The folder with the files of all messages.
@@ -149,8 +150,8 @@ fn entries(folder: &Path) -> anyhow::Result<Listing> {
     read.with_context(|| format!("reading {}", folder.display()))
 }
 
-/// Returns when a message arrived. The backup has the server's local time without its zone, so that is taken from the newest
-/// Received field, which the same server wrote, or else from Date.
+/// Returns when a message arrived. The backup has the server's local time without its zone, so the zone is
+/// taken from the newest Received field, which the same server wrote, or else from Date.
 fn arrival(created: &str, text: &[u8]) -> Option<Timestamp> {
     let mut numbers = created.split(['-', ' ', ':', '.']).map(str::parse::<u16>);
     let mut next = || numbers.next()?.ok();

@@ -1,5 +1,5 @@
-//! Reads `hMailServerBackup.xml`. Each object is an element with attributes, inside one for the collection; unknown ones
-//! are ignored.
+//! Reads `hMailServerBackup.xml`. Each object is an element with attributes, inside an element for its
+//! collection. Unknown elements are ignored.
 
 use std::io::BufRead;
 
@@ -17,7 +17,7 @@ use super::backup::{
 use super::rule::Rule;
 use crate::limits;
 
-/// Reads the file, which must be UTF-8 by now.
+/// Reads the file, which must already be converted to UTF-8.
 pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
     if input.fill_buf()?.starts_with(b"7z\xbc\xaf") {
         bail!("it is a 7-Zip archive: unpack it with `7z x`, and name hMailServerBackup.xml");
@@ -46,9 +46,9 @@ pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
 enum Open {
     Domain,
     Account,
-    /// With its index in the account.
+    /// A folder, with its index in the account.
     Folder(usize),
-    /// With its index among the public folders.
+    /// A public folder, with its index among the public folders.
     PublicFolder(usize),
     List,
     Rule,
@@ -74,7 +74,8 @@ impl Parser {
         }
         self.has_root = true;
         let attributes = Attributes::of(element)?;
-        // Collections have no attributes. That of a list's recipients is named `DistributionList`, as the list is.
+        // Collections are recognized by having no attributes. Their name is not enough: the collection of a
+        // list's recipients is called `DistributionList`, like the list itself.
         let open = if attributes.is_empty() { Open::Other } else { self.add(name, &attributes) };
         self.open.push(open);
         Ok(())
@@ -84,7 +85,7 @@ impl Parser {
         self.open.pop();
     }
 
-    /// Adds an object to the innermost one that is open.
+    /// Adds an object to the innermost open element.
     fn add(&mut self, name: &str, attributes: &Attributes) -> Open {
         let within = self.open.iter().rev().copied().find(|open| *open != Open::Other);
         let in_domain = within.filter(|open| !matches!(open, Open::PublicFolder(_) | Open::Group));
@@ -192,14 +193,15 @@ fn add_to_account(account: &mut Account, within: Open, name: &str, attributes: &
     Open::Other
 }
 
-/// `levels`: those of its superior.
+/// Creates a folder. `levels` are the levels of its superior.
 fn folder(mut levels: Vec<String>, attributes: &Attributes) -> Folder {
     levels.push(decode_name(attributes.text("Name")));
     Folder { levels, is_subscribed: attributes.is_set("Subscribed"), ..Folder::default() }
 }
 
 fn message(attributes: &Attributes) -> Message {
-    // Databases from before version 5.4 have whole paths. The backup has only the name, as far as the source shows.
+    // Databases from before version 5.4 contain whole paths. According to hMailServer's source code a backup
+    // has only the file name, but a path is accepted too.
     let path = attributes.text("Filename");
     Message {
         file_name: path.rsplit(['\\', '/']).next().unwrap_or_default().to_owned(),

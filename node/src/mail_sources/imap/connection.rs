@@ -58,13 +58,13 @@ pub(crate) enum LoginProof {
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ImapError {
-    /// The connection is lost. Another one may work.
+    /// The connection is lost. A new connection may work.
     #[error("{0}")]
     Lost(String),
     /// The server replied `NO` or `BAD`.
     #[error("the server refused {command}: {text}")]
     Refused { command: &'static str, text: String },
-    /// No other attempt can work: wrong password, invalid certificate.
+    /// A retry cannot succeed, for example after a wrong password or an invalid certificate.
     #[error("{0}")]
     Final(String),
 }
@@ -84,11 +84,11 @@ pub(super) struct Connection {
     tag: u32,
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
-    /// Responses with a literal that arrived as a whole.
+    /// Number of responses with a literal that were received completely.
     pub(super) texts: u64,
 }
 
-/// Responses to a command before its result.
+/// The untagged responses to a command.
 pub(super) type Untagged = Vec<Vec<Value>>;
 
 impl Connection {
@@ -143,7 +143,7 @@ impl Connection {
         let stream = timeout(limits::IMPORT_CONNECT_TIMEOUT, handshake).await;
         let stream = stream.map_err(|_| ImapError::Lost("no answer to the TLS handshake".into()))?;
         let stream = stream.map_err(|error| match error.get_ref() {
-            // An invalid certificate stays invalid.
+            // A retry would find the same invalid certificate.
             Some(_) => ImapError::Final(format!(
                 "TLS with {}: {error}. --authority trusts another CA, --any-certificate any certificate",
                 server.host
@@ -173,7 +173,7 @@ impl Connection {
         };
         match done {
             Ok(_) => Ok(()),
-            // RFC 9051 §7.1: not the password, but the server.
+            // RFC 9051 §7.1: these codes mean a problem of the server, not a wrong password.
             Err(ImapError::Refused { text, .. })
                 if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
             {
@@ -234,7 +234,7 @@ impl Connection {
         self.finish("AUTHENTICATE").await
     }
 
-    /// Sends a command and returns the responses to it. `name` is what errors call it.
+    /// Sends a command and returns the responses to it. `name` identifies the command in error messages.
     pub(super) async fn command(&mut self, name: &'static str, command: &str) -> Result<Untagged, ImapError> {
         self.send(command).await?;
         self.finish(name).await
@@ -259,7 +259,8 @@ impl Connection {
         }
     }
 
-    /// Sends a command and passes each response to it on, so that they are not all in memory.
+    /// Sends a command and passes each of its responses to a callback, so that they are not all in memory at
+    /// once.
     pub(super) async fn command_each(
         &mut self,
         name: &'static str,
@@ -324,7 +325,7 @@ impl Connection {
         }
     }
 
-    /// Reads a literal. One above the limit is read to its end, and dropped.
+    /// Reads a literal. A literal above the limit is read to its end, and dropped.
     async fn literal(&mut self, octets: u64) -> Result<Vec<u8>, ImapError> {
         let (mut literal, mut left) = (Vec::new(), octets);
         while left > 0 {

@@ -7,7 +7,7 @@ use super::response::Value;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 use crate::mail_sources::source::SourceFolder;
 
-/// Special uses that `\All` and other attributes of LIST name (RFC 6154).
+/// Attributes of LIST that name a special use, such as `\All` (RFC 6154).
 const SPECIAL_USES: [&str; 7] =
     ["\\All", "\\Archive", "\\Drafts", "\\Flagged", "\\Junk", "\\Sent", "\\Trash"];
 
@@ -22,7 +22,7 @@ pub(super) struct ImapFolder {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Namespaces {
     own: String,
-    /// Of other users, and shared.
+    /// Prefixes of other users' mailboxes and of shared mailboxes.
     foreign: Vec<String>,
 }
 

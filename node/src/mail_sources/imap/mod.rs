@@ -1,7 +1,8 @@
 //! Any IMAP server as a source of mail. Mailboxes are opened by EXAMINE, so nothing changes there.
 //!
 //! Reading order: `response` (parses what servers send), `connection` (one connection: TLS, login, commands),
-//! `session` (reconnects when a server closes the connection or asks for patience), `folders`, `source`.
+//! `session` (reconnects when a server closes the connection or asks to try again later), `folders`,
+//! `source`.
 
 mod connection;
 mod folders;

@@ -41,8 +41,8 @@ impl Value {
 /// A response: its line, and the literals that were announced in it.
 #[derive(Debug, Default)]
 pub(super) struct Response {
-    /// The text, without the octets of literals and the last line ending. A literal leaves its `{n}` and line
-    /// ending.
+    /// The text, without the octets of literals and the last line ending. The `{n}` and the line ending
+    /// before each literal remain in the text.
     pub(super) line: Vec<u8>,
     /// The literals, in order.
     pub(super) literals: Vec<Vec<u8>>,
@@ -128,8 +128,8 @@ impl Parser<'_> {
         text
     }
 
-    /// Reads up to the next delimiter. Those within brackets belong to the atom, as in `BODY[HEADER.FIELDS
-    /// (TO)]`.
+    /// Reads up to the next delimiter. Delimiters within brackets belong to the atom, as in
+    /// `BODY[HEADER.FIELDS (TO)]`.
     fn atom(&mut self) -> Value {
         let mut brackets = 0_usize;
         let end = self.rest.iter().position(|octet| {

@@ -8,7 +8,7 @@ use anyhow::bail;
 use super::connection::{Connection, ImapError, ImapServer, quoted};
 use crate::limits;
 
-/// Response codes of refusals that pass (RFC 9051 §7.1), also as Gmail and Microsoft 365 send them.
+/// Response codes of temporary refusals (RFC 9051 §7.1), including those that Gmail and Microsoft 365 send.
 const TEMPORARY: [&str; 6] = ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]", "[OVERQUOTA]", "[THROTTLED]", "Backoff"];
 
 /// The mailbox that is open.
@@ -45,7 +45,7 @@ impl Session {
         Ok((uid_validity, messages))
     }
 
-    /// Runs commands, from the beginning on a new connection if the old one is lost.
+    /// Runs commands. If the connection is lost, runs them again from the beginning on a new connection.
     pub(super) async fn run<T>(
         &mut self,
         mut work: impl AsyncFnMut(&mut Connection) -> Result<T, ImapError>,
@@ -62,7 +62,8 @@ impl Session {
             };
             match &error {
                 ImapError::Lost(_) => {
-                    // A server that closes each connection after some messages is no reason to give up.
+                    // The connection made progress, so the backoff is reset: some servers close each
+                    // connection after a number of messages.
                     if self.connection.take().is_some_and(|connection| connection.texts > 0) {
                         wait = limits::IMPORT_FIRST_BACKOFF;
                     }
@@ -73,7 +74,7 @@ impl Session {
             if wait > limits::IMPORT_MAX_BACKOFF {
                 bail!("{error}. Run the command again later: it continues here");
             }
-            // Without standard error there is no place for it.
+            // If standard error is closed, there is nowhere to report the failure.
             let _ = writeln!(io::stderr(), "{error}: trying again in {} s", wait.as_secs());
             tokio::time::sleep(wait).await;
             wait *= 2;

@@ -27,7 +27,7 @@ pub(crate) struct ImapSource {
 impl ImapSource {
     /// Connects and logs in. Messages of more than `limit_octets` are listed, but not read.
     pub(crate) async fn connect(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {
-        // A text can be longer than the server says.
+        // A message can be longer than the size that the server reports.
         let session = Session::start(server, limit_octets.saturating_mul(2)).await?;
         Ok(Self { session, folders: Vec::new(), opened: String::new() })
     }
@@ -142,7 +142,7 @@ impl MailSource for ImapSource {
         let all = self.fetch(messages).await;
         let mut found = match all {
             Ok(found) => found,
-            // One message can be the cause: each is read alone below.
+            // A single message may have caused the refusal, so each message is read separately below.
             Err(error) if error.downcast_ref::<ImapError>().is_some_and(is_refusal) => HashMap::new(),
             Err(error) => return Err(error),
         };

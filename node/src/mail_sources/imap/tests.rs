@@ -1,4 +1,5 @@
-//! Dialogues with servers that behave as Dovecot does not: no SASL, prefixes, connections that break off.
+//! Dialogues with servers that behave differently from Dovecot: no SASL, prefixes, connections that break
+//! off.
 
 use std::net::SocketAddr;
 
@@ -10,8 +11,8 @@ use super::connection::{ImapServer, Security};
 use super::source::ImapSource;
 use crate::mail_sources::source::{MailSource as _, SourceMessage};
 
-/// Serves one connection for each dialogue. `C:` lines are expected without their tag, `S:` lines are sent; `TAG` is
-/// that of the last command. `C+` expects the octets of a literal.
+/// Serves one connection for each dialogue. `C:` lines are expected without their tag, `S:` lines are sent;
+/// `TAG` is replaced by the tag of the last command. `C+` expects the octets of a literal.
 async fn serve(dialogues: Vec<String>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("bound");

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-/// Separators before the flags: `:` everywhere, others where a file system does not allow it.
+/// Separators before the flags. The usual one begins with `:`; the others are used on file systems that do
+/// not allow a colon.
 const SEPARATORS: [&str; 4] = [":2,", ";2,", "!2,", "_2,"];
 
 /// Splits a file name into its unique part and the letters of its flags.
@@ -10,7 +11,7 @@ pub(super) fn split(name: &str) -> (&str, &str) {
     SEPARATORS.iter().find_map(|separator| name.split_once(separator)).unwrap_or((name, ""))
 }
 
-/// Returns the IMAP flags for the letters. Small letters are numbers of keywords, `a` being 0.
+/// Returns the IMAP flags for the letters. Lower-case letters are numbers of keywords, `a` being 0.
 pub(super) fn flags(letters: &str, keywords: &BTreeMap<u8, String>) -> Vec<String> {
     let flag = |letter: u8| match letter {
         b'S' => Some("\\Seen"),
@@ -28,7 +29,7 @@ pub(super) fn flags(letters: &str, keywords: &BTreeMap<u8, String>) -> Vec<Strin
 /// Returns when the message was written, by the seconds at the beginning of its name.
 pub(super) fn seconds(unique: &str) -> Option<i64> {
     let digits = unique.split(|character: char| !character.is_ascii_digit()).next()?;
-    // Ten digits: 2001 to 2286. Other numbers are no time.
+    // Ten digits cover the years 2001 to 2286. Numbers of another length are not timestamps.
     (digits.len() == 10).then(|| digits.parse().ok()).flatten()
 }
 

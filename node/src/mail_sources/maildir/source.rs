@@ -18,8 +18,8 @@ use crate::mail_sources::source::{
 };
 use crate::mail_sources::text;
 
-/// How much later than its name says a file may have been written. Copying files without their times makes
-/// all of them new.
+/// If a file's modification time is more than this after the time in its name, the file counts as copied, and
+/// the time in its name is used. Copying files without preserving their times makes all of them look new.
 const COPIED_AFTER_SECONDS: i64 = 24 * 60 * 60;
 
 /// First octets of files that a plugin of Dovecot has compressed or encrypted.
@@ -35,7 +35,7 @@ const ENCODED: [(&[u8], &str); 6] = [
 /// A Maildir.
 pub(crate) struct Maildir {
     root: PathBuf,
-    /// The same without symbolic links.
+    /// The root with symbolic links resolved.
     real_root: PathBuf,
     folders: Vec<MaildirFolder>,
     files: Vec<MessageFile>,
@@ -58,7 +58,7 @@ impl MessageFile {
 
 impl Maildir {
     pub(crate) fn open(root: &Path) -> anyhow::Result<Self> {
-        // People name the home folder of the mail user.
+        // Users often give the mail user's home folder instead of the Maildir in it.
         let below = root.join("Maildir");
         let root = if !root.join("cur").is_dir() && below.join("cur").is_dir() { below } else { root.into() };
         let folders = folders::find(&root)?;
@@ -87,8 +87,8 @@ impl Maildir {
         Ok(files)
     }
 
-    /// Follows symbolic links. One that leaves the Maildir must lead to a file of the Maildir's owner: the import runs as
-    /// root, and a user could make it copy any file into the own mailbox.
+    /// Follows symbolic links. A link that leaves the Maildir must lead to a file of the Maildir's owner. The
+    /// import runs as root, so a user could otherwise make it copy any file into that user's mailbox.
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         let target = path.canonicalize()?;
         if !target.starts_with(&self.real_root) {
@@ -101,7 +101,7 @@ impl Maildir {
     }
 
     fn read_file(&self, file: &MessageFile) -> io::Result<SourceMessage> {
-        // A changed flag, or the first look at a new message, renames the file.
+        // A mail program renames the file when it changes a flag or first sees a new message.
         let path = if file.path.exists() { file.path.clone() } else { renamed(&file.path)? };
         let octets = fs::read(self.resolve(&path)?)?;
         if let Some((_, how)) = ENCODED.iter().find(|(start, _)| octets.starts_with(start)) {
@@ -174,7 +174,7 @@ impl MailSource for Maildir {
     }
 }
 
-/// Reads a file that Dovecot may not have written.
+/// Reads one of Dovecot's files, which may not exist.
 fn read_optional(path: &Path) -> anyhow::Result<String> {
     match fs::read(path) {
         Ok(octets) => Ok(String::from_utf8_lossy(&octets).into_owned()),
@@ -183,7 +183,7 @@ fn read_optional(path: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Returns the message in this file; `None` if it is none, or was removed since.
+/// Returns the message in this file; `None` if the file is not a message, or was removed meanwhile.
 fn message_file(path: &Path, uids: &HashMap<&str, u32>) -> anyhow::Result<Option<MessageFile>> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let metadata = match fs::metadata(path) {

@@ -20,8 +20,8 @@ pub(super) fn read(root: &Path) -> anyhow::Result<Option<Vec<Vec<String>>>> {
     Ok(None)
 }
 
-/// Parses the file. Since Dovecot 2.2 it begins with `V 2`, and tabs separate the levels; before, the
-/// separator of the namespace did.
+/// Parses the file. Since Dovecot 2.2 it begins with `V 2`, and tabs separate the levels; older versions use
+/// the separator of the namespace.
 fn parse(file: &str) -> Vec<Vec<String>> {
     let (separators, names) = match file.strip_prefix("V\t2\n") {
         Some(names) => (&['\t'][..], names),

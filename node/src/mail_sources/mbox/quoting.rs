@@ -1,4 +1,4 @@
-//! Lines in a message that look like the beginning of the next one.
+//! Quoting of lines in a message that look like the separator before the next message.
 
 use clap::ValueEnum;
 

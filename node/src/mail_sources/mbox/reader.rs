@@ -28,7 +28,7 @@ pub(super) struct Reader<R> {
     input: BufReader<R>,
     /// Octets consumed, without `pending`.
     offset: u64,
-    /// Lines that were read ahead, the next one last.
+    /// Lines that were read ahead, in reverse order: the last element is the next line.
     pending: Vec<Vec<u8>>,
     quoting: Quoting,
     limit_octets: u64,
@@ -91,8 +91,8 @@ impl<R: Read + Seek> Reader<R> {
         self.pending.push(line);
     }
 
-    /// Whether a line begins the next message, and is not a text such as `From now on …`. Thunderbird writes
-    /// only `From ` there, and some programs no empty line before it.
+    /// Whether a line begins the next message, as opposed to text such as `From now on …`. Thunderbird writes
+    /// a separator that is only `From `, and some programs write no empty line before the separator.
     fn is_separator(&mut self, line: &[u8], after_empty: bool) -> io::Result<bool> {
         if !line.starts_with(b"From ") {
             return Ok(false);
@@ -107,8 +107,8 @@ impl<R: Read + Seek> Reader<R> {
         Ok(is_field && (is_dated || after_empty))
     }
 
-    /// Reads the body by the field Content-Length, if a message or the end of the file follows there. Such a
-    /// body is not quoted.
+    /// Reads as many octets of body as the Content-Length field says, provided that the next message or the
+    /// end of the file follows them. Such a body is not quoted.
     fn read_by_length(&mut self, message: &mut RawMessage) -> io::Result<bool> {
         let Some(length) = content_length(&message.text).filter(|length| *length <= self.limit_octets) else {
             return Ok(false);

@@ -61,7 +61,8 @@ fn finish(raw: RawMessage) -> (Vec<u8>, status::Status) {
     (text::storable(text), status)
 }
 
-/// Whether the message only contains data of Pine or the IMAP server of the University of Washington.
+/// Whether the message contains only internal data of Pine or the IMAP server of the University of
+/// Washington.
 fn is_internal(text: &[u8]) -> bool {
     let mut fields = header::fields(&text[..header::length(text)]);
     fields.any(|field| field.is("Subject") && field.text().starts_with(b"DON'T DELETE THIS MESSAGE"))
@@ -87,7 +88,8 @@ impl MailSource for Mbox {
                 continue;
             }
             let identity = if is_large {
-                // Not read, so only its place identifies it.
+                // The message is too large to be read, so it is identified by its size and its position among
+                // the messages of that size.
                 let count: &mut u64 = large.entry(size_octets).or_default();
                 *count += 1;
                 text::hash(&[b"large", &size_octets.to_le_bytes(), &count.to_le_bytes()])

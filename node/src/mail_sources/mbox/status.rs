@@ -1,4 +1,5 @@
-//! Header fields in which programs keep the flags of a message. They are no part of its text.
+//! Header fields in which programs keep the flags of a message. These fields are not part of the message's
+//! text.
 
 use sterna_gateway::message::header::{self, Field};
 
@@ -17,7 +18,8 @@ const OF_FILE: [&str; 11] = [
     "X-Evolution",
 ];
 
-/// Flags of a message, and whether the file keeps it only until it is compacted.
+/// Flags of a message, and whether the message is deleted and only remains in the file until the file is
+/// compacted.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) flags: Vec<String>,

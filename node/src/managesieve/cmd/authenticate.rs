@@ -28,7 +28,8 @@ pub(super) fn authenticate(
     }
 }
 
-/// Decodes a response. In a string of its own, an empty one needs no `=`.
+/// Decodes a SASL response. Each response is a separate string, so an empty response need not be written as
+/// `=`.
 fn decode(response: &[u8]) -> Result<Vec<u8>, SaslError> {
     if response.is_empty() { Ok(Vec::new()) } else { sasl::decode_line(response) }
 }

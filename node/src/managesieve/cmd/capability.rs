@@ -1,5 +1,5 @@
-//! `CAPABILITY` (RFC 5804 §2.4): one capability a line, then `OK`. Sent unasked after the connection opens and
-//! after STARTTLS.
+//! `CAPABILITY` (RFC 5804 §2.4): one capability per line, then `OK`. Sent unasked after the connection opens
+//! and after STARTTLS.
 
 use bytes::BytesMut;
 use sterna_gateway::limits::SIEVE_REDIRECTS;

@@ -1,4 +1,4 @@
-//! Dispatches commands by state: those on scripts need a login (RFC 5804 §2).
+//! Dispatches commands by state: commands on scripts need a login (RFC 5804 §2).
 
 use bytes::BytesMut;
 

@@ -26,7 +26,7 @@ pub enum Command {
     Unauthenticate,
     /// `HAVESPACE name octets`
     HaveSpace(String, u64),
-    /// `PUTSCRIPT name script`; without a text it was too long.
+    /// `PUTSCRIPT name script`; the script is `None` if it was too long.
     PutScript(String, Option<Vec<u8>>),
     /// `LISTSCRIPTS`
     ListScripts,
@@ -38,7 +38,7 @@ pub enum Command {
     DeleteScript(String),
     /// `RENAMESCRIPT old new`
     RenameScript(String, String),
-    /// `CHECKSCRIPT script`; without a text it was too long.
+    /// `CHECKSCRIPT script`; the script is `None` if it was too long.
     CheckScript(Option<Vec<u8>>),
 }
 

@@ -1,5 +1,5 @@
-//! Splits the input into commands: words, numbers, quoted strings and literals (RFC 5804 §4). Clients send any
-//! string as a literal, also names and SASL data.
+//! Splits the input into commands: words, numbers, quoted strings and literals (RFC 5804 §4). Clients may
+//! send any string as a literal, including names and SASL data.
 
 use bytes::{Buf, BytesMut};
 use sterna_gateway::limits::SIEVE_SCRIPT_OCTETS;
@@ -17,7 +17,7 @@ pub enum Argument {
     TooLong,
 }
 
-/// The input is no command.
+/// Why the input is not a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The line was dropped, and the next one can be read.
@@ -30,7 +30,7 @@ pub enum DecodeError {
 
 struct Literal {
     octets_left: usize,
-    /// `None` if it is dropped.
+    /// `None` if the literal is too long and is dropped.
     text: Option<Vec<u8>>,
 }
 

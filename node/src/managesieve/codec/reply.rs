@@ -16,7 +16,7 @@ pub enum ResponseCode {
     MaxScripts,
     /// There is no script with that name.
     NonExistent,
-    /// There is one already.
+    /// A script with that name exists already.
     AlreadyExists,
     /// The script is active.
     Active,

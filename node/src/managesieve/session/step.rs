@@ -24,7 +24,7 @@ pub enum Step {
 pub enum LoginRefusal {
     /// Wrong login or password, or the account is disabled.
     Invalid,
-    /// The account has a second factor.
+    /// The account has a second factor, so it needs an app password.
     AppPasswordNeeded,
     /// Too many failed logins; try again later.
     Throttled,
@@ -35,19 +35,19 @@ pub enum LoginRefusal {
 /// An operation on the account's scripts. Names and scripts are valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptRequest {
-    /// Lists all.
+    /// Lists all scripts.
     List,
-    /// Reads one.
+    /// Reads a script.
     Read(String),
     /// Checks whether another script, or a longer one, can be stored.
     CheckSpace(String),
-    /// Stores one.
+    /// Stores a script.
     Store(String, String),
-    /// Activates one, or none.
+    /// Activates a script; `None` deactivates the active one.
     Activate(Option<String>),
-    /// Deletes one.
+    /// Deletes a script.
     Delete(String),
-    /// Renames one.
+    /// Renames a script.
     Rename(String, String),
 }
 
@@ -62,7 +62,7 @@ pub enum ScriptResult {
     Text(String),
     /// There is no script with that name.
     Missing,
-    /// There is one already.
+    /// A script with that name exists already.
     Exists,
     /// The script is active.
     Active,

@@ -33,7 +33,7 @@ pub enum Step {
 pub enum LoginRefusal {
     /// Wrong login or password, or the account is disabled.
     Invalid,
-    /// The account has a second factor.
+    /// The account has a second factor, so it needs an app password.
     AppPasswordNeeded,
     /// Too many failed logins; try again later.
     Throttled,
