@@ -1,4 +1,4 @@
-//! Tests of IMAP and POP3 by transcripts and over live connections, and the reference pages, which are generated.
+//! Tests IMAP and POP3 with transcripts and over live connections, and generates the reference pages.
 
 mod imap;
 mod pop3;

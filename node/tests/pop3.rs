@@ -2,10 +2,10 @@
 //!
 //! Lines of a transcript: `#` is a comment. `@connection plain|tls|trusted|no-tls` sets the kind of
 //! connection, `@maildrop` the UIDVALIDITY. `@message` adds a message with this UID and the text of the `M:`
-//! lines that follow. `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins,
-//! `@removal ok|fails` that of the removal at QUIT. `@fill` appends this many `x` to the next line. `C:` is
-//! what the client sends, with Rust's escapes; `S:` is exactly what the server must send. `S: <TLS>` is the
-//! handshake, `S: <close>` the end of the connection.
+//! lines that follow. `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins, and
+//! `@removal ok|fails` sets the result of the removal at QUIT. `@fill` appends this many `x` to the next
+//! line. `C:` is what the client sends, with Rust's escapes; `S:` is exactly what the server must send.
+//! `S: <TLS>` is the handshake, `S: <close>` the end of the connection.
 
 use std::collections::VecDeque;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Tests of the POP3 driver over real sockets and a real store, which the transcripts do not have.
+//! Tests of the POP3 driver over real sockets and a real store. The transcripts use neither.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -149,7 +149,8 @@ impl Client {
 #[tokio::test]
 async fn messages_return_unchanged_and_quit_deletes_them() {
     let server = Server::start(Duration::from_secs(600)).await;
-    // Larger than a frame of a body and than the staging limit, with dots at every position of a chunk's end.
+    // The message is larger than a body frame and than the staging limit. Its dots occur at every position
+    // relative to the end of a chunk.
     let large: Vec<u8> = (0..40_000).flat_map(|line| format!("..{line}\r\n.\r\n").into_bytes()).collect();
     let large = [b"Subject: large\r\n\r\n", large.as_slice()].concat();
     server.deliver(&large).await;
@@ -280,7 +281,7 @@ async fn busy_client_hits_login_timeout() {
     let (reader, mut writer) = client.stream.into_inner().into_split();
     let mut reader = tokio::io::BufReader::new(reader);
     let commands = "CAPA\r\n".repeat(2_000);
-    // Its next commands have always arrived before the server reads them.
+    // The client sends without a pause, so the server always has more commands to read.
     let talking = async move { while writer.write_all(commands.as_bytes()).await.is_ok() {} };
     let talking = tokio::spawn(talking);
     let mut line = Vec::new();

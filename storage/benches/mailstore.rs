@@ -213,7 +213,7 @@ async fn speed(house: &House, folder: &std::path::Path) {
     }
     timed("expunge", 10_000, house.store.expunge(ACCOUNT, archive, None)).await.unwrap();
 
-    // Simulates a day's use: every hundredth message is changed by itself.
+    // Simulates a day's use: every hundredth message is changed by a separate command.
     for number in 0..500 {
         let uid = view.snapshot().by_sequence(1 + number * 100).unwrap().uid;
         let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));

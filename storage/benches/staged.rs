@@ -1,8 +1,9 @@
 //! Commit latencies after a start with many staged bodies: `cargo bench -p sterna-storage --bench staged --
 //! [gigabytes] [folder]`.
 //!
-//! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. Each body stays
-//! in the log, where all files are scanned from a minute after the start on. Prints a line every ten seconds.
+//! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. Each
+//! body stays in the log. The scan of all log files begins one minute after the start. Prints a line every
+//! ten seconds.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
@@ -38,13 +39,13 @@ async fn fill(db: &Database, bodies: u64) {
     }
 }
 
-/// Commits new bodies until `end`. Returns the longest commit.
+/// Commits new bodies until `end`. Returns the longest commit latency.
 async fn write(db: Database, writer: u64, end: Instant) -> Duration {
     let (mut longest, mut number) = (Duration::ZERO, 0u64);
     while Instant::now() < end {
         let begin = Instant::now();
         let put = async |tx: &mut Transaction| {
-            // Ten bodies of a tenth of the size.
+            // Ten small bodies together have the size of one usual message.
             (0..10).for_each(|part| tx.set(format!("Q{writer:02}{number:012}{part}"), body()));
             Ok(())
         };

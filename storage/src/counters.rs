@@ -25,7 +25,8 @@ impl SharedCounters {
     }
 
     /// Adds to counters, and returns their totals of the last one to two hours, in the same order. If the
-    /// result of the commit is unknown, it may have happened: the caller should not repeat it.
+    /// result of the commit is unknown, the additions may have been applied, so the caller should not repeat
+    /// them.
     pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
         let add = async |tx: &mut Transaction| {
             let (now, mut totals) = (window(tx.now().await?), Vec::with_capacity(changes.len()));
@@ -69,7 +70,7 @@ async fn read(tx: &mut Transaction, key: &[u8]) -> Result<i64> {
     Ok(i64::from_le_bytes(octets))
 }
 
-/// How long a total may still contain what is added now.
+/// Longest time for which an addition stays part of a total.
 pub const COUNTER_LIFE: Duration = Duration::from_millis(2 * WINDOW_MS.cast_unsigned());
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ pub struct LastRun {
 /// The findings about one domain, mail host or the server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubjectFindings {
-    /// What they are about.
+    /// The domain, mail host or server that was checked.
     pub subject: String,
     /// The findings.
     pub findings: Vec<StoredFinding>,
@@ -50,11 +50,11 @@ pub struct SubjectFindings {
 /// The result of one check, with its history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredFinding {
-    /// The same for equal results.
+    /// Identifies the finding. Equal results have the same id.
     pub id: String,
     /// What was checked.
     pub check: String,
-    /// How it ended, by the name in the API.
+    /// The outcome of the check, under its name in the API.
     pub state: String,
     /// What was found.
     pub text: String,

@@ -1,5 +1,5 @@
-//! Creates, syncs and locks folders so that they survive a power loss. Code that creates a file syncs the
-//! file's name itself.
+//! Creates, syncs and locks folders so that they survive a power loss. Code that creates a file must itself
+//! sync the folder that contains it.
 
 use std::fs::{self, File};
 use std::io;

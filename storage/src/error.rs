@@ -34,7 +34,7 @@ pub enum Error {
     /// The commit may or may not have happened. Retry with the same operation id.
     #[error("commit result unknown")]
     CommitUnknown,
-    /// A limit of [`crate::limits`] is exceeded; the text names it, the actual size and the maximum.
+    /// A limit of [`crate::limits`] is exceeded; the text names the limit, the actual size and the maximum.
     #[error("too large: {0}")]
     TooLarge(Cow<'static, str>),
     /// The quota of the account or domain is exceeded.

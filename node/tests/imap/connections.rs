@@ -75,8 +75,8 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     let text = large_message(1 << 20);
     let mut messages = Vec::new();
     for number in 1..=160usize {
-        // One in forty is too long to be read ahead; one in thirty contains the word, in one case or the
-        // other.
+        // One in forty is too long to be read ahead; one in thirty contains the word, in lower or in mixed
+        // case.
         let octets = if number % 40 == 7 { 300_000 } else { 70_000 - number * 400 };
         let word = if number % 30 == 0 { ["needle", "NeEdle"][number / 30 % 2] } else { "haystack" };
         let head = format!("Subject: number {number}\r\n\r\n").into_bytes();
@@ -89,7 +89,8 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     let mut stalled = selected(&node).await;
     stalled.send(b"a FETCH 1:* BODY.PEEK[]\r\n").await;
     assert_eq!(stalled.line().await, Some(format!("* 1 FETCH (BODY[] {{{}}}", messages[0].len())));
-    // Plus the read-ahead of a long message, if the client stopped at one.
+    // The stalled FETCH holds its read-ahead memory. If it stopped at a long message, it also holds the
+    // read-ahead memory of that body.
     let held = free - node.context.budget.available_octets();
     let of_long = BODY_READ_AHEAD_OCTETS as usize;
     assert!([0, of_long].contains(&(held - limits::IMAP_READ_AHEAD_OCTETS)), "{held}");
@@ -192,7 +193,7 @@ async fn idle_sessions_end_on_account_change_or_shutdown() {
     assert_eq!(second.line().await, None);
 }
 
-/// The next change may follow hours later.
+/// IDLE must retry a failed read, since the next change, which would wake it again, may come hours later.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_reports_message_after_failed_read() {
     const OUTAGE: Duration = Duration::from_millis(300);
@@ -213,7 +214,7 @@ async fn idle_reports_message_after_failed_read() {
     let node = Node::start(&Setting { engine: Some(engine), ..Setting::default() }).await;
     let mut client = selected(&node).await;
     let message = b"Subject: x\r\n\r\nx\r\n";
-    // With the first message the store also commits other things.
+    // The store makes additional commits for the first message, so it is delivered before the fault is armed.
     node.file("INBOX", Flags::default(), message.to_vec()).await;
     client.send(b"n NOOP\r\n").await;
     while !client.line().await.expect("an answer").starts_with("n OK") {}

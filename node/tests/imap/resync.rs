@@ -1,5 +1,5 @@
-//! Clients with QRESYNC that disconnect at any moment and reconnect after random changes know the same as a fresh
-//! client (RFC 7162 §6).
+//! A QRESYNC client that disconnects at any moment and reconnects after random changes must end up with the
+//! same state as a fresh client (RFC 7162 §6).
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ impl Synchronized {
         this
     }
 
-    /// Fetches the flags of messages that the client has only heard of by EXISTS.
+    /// Fetches the flags of messages that the client knows only from an EXISTS response.
     async fn fetch_new(&mut self) {
         if self.uids.len() < self.exists {
             self.command("UID FETCH 1:* (FLAGS)").await;
@@ -93,7 +93,7 @@ impl Synchronized {
             } else if let Some(set) = line.strip_prefix("* VANISHED ") {
                 for uid in uids(set) {
                     self.exists -= 1;
-                    // The client may have heard of the message by EXISTS only.
+                    // The client may know the message only from an EXISTS response.
                     if let Ok(at) = self.uids.binary_search(&uid) {
                         self.uids.remove(at);
                     }
@@ -156,7 +156,8 @@ async fn reconnected_client_knows_same_as_fresh_one() {
                 change(&node, &mut other, &mut rng).await;
             }
             let mut client = Synchronized::connect(&node, cache, &mut rng).await;
-            // While it is connected too, until the connection breaks after any command.
+            // The mailbox also changes while the client is connected. The connection breaks after a random
+            // number of commands.
             for _ in 0..rng.random_range(0..4) {
                 change(&node, &mut other, &mut rng).await;
                 let command = ["NOOP", "UID FETCH 1:* (FLAGS)", "UID STORE 1:9 +FLAGS (\\Flagged)"];

@@ -48,9 +48,9 @@ pub(super) struct Setting {
     pub(super) append_limit_octets: Option<u64>,
     pub(super) idle_notice_s: Option<u64>,
     pub(super) budget_octets: Option<usize>,
-    /// Accounts beside that of ann.
+    /// Users that have an account, in addition to ann.
     pub(super) users: Vec<String>,
-    /// A store that other nodes use too; by default one of its own on the disk.
+    /// An engine that is shared with other nodes. By default the node has its own engine on disk.
     pub(super) engine: Option<Arc<dyn Engine>>,
 }
 

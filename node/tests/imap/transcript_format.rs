@@ -2,16 +2,17 @@
 //! the real binary.
 //!
 //! Lines of a transcript: `#` is a comment. `C:` is what the client sends, with Rust's escapes and CR LF at
-//! the end (`C+:` without); `<UIDVALIDITY>` is that of INBOX. `S:` is exactly what the server must send, where
-//! `<*>` matches anything. `C2:` and `S2:` are a second connection, `C3:` and `S3:` a third. `S: <close>` is the
-//! end of the connection, `S: <TLS>` the client's handshake.
+//! the end (`C+:` without); `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX. `S:` is exactly what the
+//! server must send, where `<*>` matches anything. `C2:` and `S2:` are a second connection, `C3:` and `S3:` a
+//! third. `S: <close>` is the end of the connection, `S: <TLS>` the client's handshake.
 //!
 //! Before the first line each connection reads the greeting and logs in, unless there is a line `@raw`.
-//! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2. `@message MAILBOX
-//! FLAGS` stores the `M:` lines that follow as one message, internal date 2026-01-02 03:04:05 UTC. `@quota`
-//! sets the account's quota in octets, `@limit` the APPEND limit, `@notice` the interval of `* OK Still here`
-//! during IDLE in seconds. `@user 2 bob` logs the second connection in as bob@example.org instead of ann.
-//! Messages before the first connection were seen by another session, unless there is a line `@recent`.
+//! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2.
+//! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message, internal date 2026-01-02
+//! 03:04:05 UTC. `@quota` sets the account's quota in octets, `@limit` the APPEND limit, `@notice` the
+//! interval of `* OK Still here` during IDLE in seconds. `@user 2 bob` logs the second connection in as
+//! bob@example.org instead of ann. Messages that are stored before the first connection count as reported to
+//! an earlier session, unless there is a line `@recent`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,13 +27,13 @@ pub(super) struct Transcript {
     pub(super) quota_octets: Option<u64>,
     pub(super) append_limit_octets: Option<u64>,
     pub(super) idle_notice_s: Option<u64>,
-    /// Users of the connections that are not ann's.
+    /// The user of each connection that does not log in as ann.
     pub(super) users: BTreeMap<u32, String>,
-    /// With their line numbers.
+    /// The steps, each with its line number.
     pub(super) steps: Vec<(usize, Step)>,
 }
 
-/// What a line, or a message with its lines, asks for.
+/// The action that a line describes. A `@message` line and its `M:` lines are one step.
 pub(super) enum Step {
     Store {
         mailbox: String,
@@ -124,7 +125,7 @@ pub(super) fn sent_octets(text: &str, uid_validity: u32) -> Vec<u8> {
     unescaped(&text.replace("<UIDVALIDITY>", &uid_validity.to_string()))
 }
 
-/// Returns a line of the server as transcripts write it.
+/// Returns a line from the server in the notation of transcripts.
 pub(super) fn printable(line: &[u8]) -> String {
     let line = line.strip_suffix(b"\r\n").unwrap_or(line);
     line.escape_ascii().to_string().replace("\\\"", "\"").replace("\\'", "'").replace("\\\\", "\\")

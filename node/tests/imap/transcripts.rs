@@ -90,7 +90,7 @@ async fn play(name: &str, transcript: &Transcript) -> Vec<String> {
     let (clients, closed, failures) = (BTreeMap::new(), false, Vec::new());
     let mut player = Player { name, node, transcript, clients, closed, failures };
     for (at, step) in &transcript.steps {
-        // After a few failures, the next ones are only consequences.
+        // After a few failures, further ones are only consequences of the first.
         if player.failures.len() > 3 {
             break;
         }

@@ -12,11 +12,11 @@ use super::page::{compare, row};
 struct Metric {
     kind: &'static str,
     description: String,
-    /// Values by label, of the series that exist from the start.
+    /// The values of each label, in the series that exist from startup.
     labels: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// Collects descriptions in place of values.
+/// A metrics recorder that collects the descriptions of metrics instead of their values.
 #[derive(Default)]
 struct Catalogue(Mutex<BTreeMap<String, Metric>>);
 

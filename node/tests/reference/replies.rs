@@ -79,7 +79,7 @@ fn imap() -> BTreeMap<String, BTreeSet<String>> {
     found
 }
 
-/// Returns the response codes of a protocol with an `enum ResponseCode`, and what its comments say.
+/// Returns the variants of a protocol's `enum ResponseCode`, each with the text of its doc comment.
 fn documented(protocol: &str, reply: &str) -> BTreeMap<String, BTreeSet<String>> {
     let source = fs::read_to_string(workspace().join("node/src").join(protocol).join("codec/reply.rs"));
     let source = source.expect("a source file");

@@ -1,5 +1,5 @@
-//! Settings of the configuration file. The example file describes them; a test of the configuration compares its values with
-//! the defaults, and the one here looks for settings that it lacks.
+//! Generates the page of settings from the example configuration file. A test of the configuration compares
+//! the example's values with the defaults; the test here looks for settings that the example lacks.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +9,7 @@ use sterna_node::config::Config;
 
 use super::page::{compare, row, workspace};
 
-/// Settings with one description.
+/// One or more settings that share a description.
 #[derive(Default)]
 struct Entry {
     description: String,
@@ -26,7 +26,7 @@ struct Section {
     entries: Vec<Entry>,
 }
 
-/// Reads the example. A setting in a comment has no default, and its value there is an example.
+/// Parses the example file. A setting that is commented out has no default; its value is only an example.
 fn sections(example: &str) -> Vec<Section> {
     let setting = Regex::new(r"^(# )?([a-z_0-9]+) = (.+)$").expect("a valid pattern");
     let heading = Regex::new(r"^(?:# )?(\[\[?[a-z0-9_.]+\]\]?)$").expect("a valid pattern");
@@ -64,7 +64,7 @@ fn sections(example: &str) -> Vec<Section> {
     sections
 }
 
-/// Returns the names that a section accepts, from the error about an unknown one.
+/// Returns the setting names that a section accepts. Takes them from the error message for an unknown name.
 fn accepted(heading: &str) -> BTreeSet<String> {
     let errors =
         Config::parse(&format!("{heading}\nno_such_setting = 1\n")).expect_err("an unknown setting").errors;

@@ -24,8 +24,8 @@ pub(crate) struct LoadedLibrary {
 impl LoadedLibrary {
     /// Loads the library from a path, or by name from the system's library folders.
     pub(crate) fn open(library: &Path) -> Result<Self, libloading::Error> {
-        // SAFETY: loading runs the library's initialisers. It is FoundationDB's, or one that the operator
-        // configured and so trusts like the program itself.
+        // SAFETY: loading runs the library's initialisers. The library is either FoundationDB's or one that
+        // the operator configured, and is trusted like the program itself.
         let library = unsafe { Library::new(library) }?;
         // SAFETY: the types are those of FoundationDB's header (compared below), which the library
         // implements.
@@ -39,7 +39,7 @@ impl LoadedLibrary {
         unsafe { (self.functions.fdb_get_max_api_version)() }
     }
 
-    /// Makes the `foundationdb` crate use this library. Once per process.
+    /// Makes the `foundationdb` crate use this library. Call it only once per process.
     pub(crate) fn install(self) {
         std::mem::forget(self.library);
         assert!(FUNCTIONS.set(self.functions).is_ok(), "a library is installed once");
@@ -62,7 +62,7 @@ macro_rules! forward_functions {
             unsafe fn of(library: &Library) -> Result<Self, libloading::Error> {
                 Ok(Self {
                     $(
-                        // SAFETY: required from the caller.
+                        // SAFETY: the caller guarantees that the function has this type.
                         $name: *unsafe { library.get(concat!(stringify!($name), "\0").as_bytes()) }?,
                     )*
                 })

@@ -113,8 +113,8 @@ fn boot() -> Result<NetworkAutoStop, FdbError> {
     }
 }
 
-/// Stops the network thread and waits for its end; it cannot be started again. To be called before the process exits,
-/// which destroys objects of the library that the thread uses.
+/// Stops the network thread and waits until it has ended. It cannot be started again. Call this before the
+/// process exits, because exiting destroys objects of the library that the thread uses.
 pub fn stop() {
     let mut state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
     if matches!(*state, State::Running { .. }) {
@@ -122,17 +122,19 @@ pub fn stop() {
     }
 }
 
-/// Ensures that processes which do not call [`stop`] stop the network at exit in time. To be called after the cluster has
-/// answered: exit functions run in reverse order of registration, and until then the library registers its own.
+/// Registers an exit handler that stops the network before the library's own handlers run, for processes that
+/// do not call [`stop`]. Call this only after the cluster has answered: the library registers handlers until
+/// then, and handlers run in reverse order of registration.
 pub fn stop_before_exit_functions_of_library() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {
-        // SAFETY: the function does not unwind. A failure leaves the one that `boot` has registered.
+        // SAFETY: `stop_at_exit` does not unwind. If this registration fails, the one from `boot` still
+        // applies.
         let _ = unsafe { atexit(stop_at_exit) };
     });
 }
 
-// SAFETY: the declaration in the C standard.
+// SAFETY: this is the declaration in the C standard.
 unsafe extern "C" {
     /// Registers a function to be called at exit. Returns 0 on success.
     fn atexit(function: extern "C" fn()) -> c_int;

@@ -33,7 +33,8 @@ pub struct BackupContents {
 }
 
 impl BackupTarget {
-    /// Returns the summaries of all complete backups, oldest first. One that cannot be read is an error in its place.
+    /// Returns the summaries of all complete backups, oldest first. A backup that cannot be read is listed
+    /// with an error instead of a summary.
     pub async fn list(&self) -> Result<Vec<(Timestamp, Result<BackupSummary>)>> {
         let mut summaries = Vec::new();
         for at in self.times().await? {
@@ -46,7 +47,8 @@ impl BackupTarget {
         Ok(summaries)
     }
 
-    /// Opens the last backup that is not younger than `at`; without `at`, the last one. `NotFound` if there is none.
+    /// Opens the newest backup that was taken at or before `at`, or the newest of all if `at` is `None`.
+    /// `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
         let times = self.times().await?;
         let found = times.into_iter().rfind(|time| at.is_none_or(|at| time.as_secs() <= at.as_secs()));

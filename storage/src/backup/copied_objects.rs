@@ -1,4 +1,4 @@
-//! The objects with message bodies that a target has, and the copying of those that it lacks.
+//! Tracks which objects with message bodies a target contains, and copies the missing ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -23,7 +23,8 @@ pub(super) struct CopiedObjects {
 }
 
 impl CopiedObjects {
-    /// Reads which objects the last backup and an unfinished one have copied, and aborts uploads of the latter.
+    /// Reads which objects were copied by the last backup and by an unfinished one. Aborts the multipart
+    /// uploads of the unfinished backup.
     pub(super) async fn load(
         source: Arc<ObjectClient>,
         target: &BackupTarget,
@@ -104,7 +105,7 @@ impl CopiedObjects {
         outcome.map(|()| gone)
     }
 
-    /// Writes the list of these objects. Returns its id, and how many octets they have.
+    /// Writes the list of these objects. Returns its id, and the total length of the objects in octets.
     pub(super) async fn write_list(
         &self,
         names: impl Iterator<Item = ObjectName>,

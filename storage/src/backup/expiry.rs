@@ -18,8 +18,9 @@ struct Needed {
     objects: HashSet<ObjectName>,
 }
 
-/// Deletes the backups that the rule does not keep, and what only they or unfinished ones needed. No backup may run.
-/// If a remaining backup cannot be read, nothing that it may need is deleted.
+/// Deletes the backups that the rule does not keep, then the objects that only deleted or unfinished backups
+/// needed. Must not run while a backup is being made. If a remaining backup cannot be read, nothing that it
+/// may need is deleted.
 pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
     let times = target.times().await?;
     let kept = keep.select(&times);
@@ -58,7 +59,7 @@ impl Needed {
             return Ok(());
         }
         for chunk in target.table(id).await?.chunks {
-            // Backups share most pieces.
+            // Backups share most pieces, so each piece is read only once.
             if self.blobs.insert(chunk.id) && lists_objects {
                 for (key, _) in target.pairs(chunk.id).await? {
                     self.objects.insert(ObjectName::of_key(&key)?);

@@ -10,13 +10,14 @@ use crate::{Error, Result};
 /// Where a copied message gets its body from.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum CopiedBody {
-    /// The installation has it already.
+    /// The installation already has the body, and the copy shares it.
     Shared(BodyRef),
-    /// It is encrypted again, with the key of this domain.
+    /// The body is encrypted again, with the key of this domain.
     New(DomainId),
 }
 
-/// Returns a message of other stores, ready to be added to the installation with these bodies.
+/// Reads a message from the other stores and prepares it for being added to the installation. A new body is
+/// written to `bodies`.
 pub(crate) async fn copy(
     (mail, their_bodies): (&MailStore, &BodyStore),
     record: &MessageMetadata,

@@ -1,4 +1,4 @@
-//! What a snapshot of the metadata contains: the objects that it names, and counts for people.
+//! What a snapshot of the metadata contains: the objects that it names, and counts for the backup's summary.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ impl Inventory {
             _ => match object_named_by(key, value) {
                 Ok(Some((name, octets))) => drop(self.objects.insert(name, octets)),
                 Ok(None) => {}
-                // The backup contains the record as it is.
+                // The corrupt record is still copied to the backup, unchanged.
                 Err(error) => {
                     tracing::error!(key = %key.escape_ascii(), %error, "corrupt record in a backup")
                 }

@@ -5,21 +5,21 @@ use std::collections::HashSet;
 use crate::types::Timestamp;
 use crate::types::calendar::Day;
 
-/// How many backups are kept. Each number selects backups of its own; one that any of them selects is kept, and so is
-/// the newest.
+/// How many backups are kept. Each field selects backups independently. A backup is kept if any field selects
+/// it. The newest backup is always kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeepRule {
-    /// The latest ones.
+    /// Number of most recent backups to keep.
     pub last: usize,
-    /// The last one of each of that many days (UTC) with backups.
+    /// Number of days (UTC) for which the day's last backup is kept. Days without a backup are not counted.
     pub daily: usize,
-    /// The same for weeks, from Monday.
+    /// Like `daily`, for weeks that start on Monday.
     pub weekly: usize,
-    /// The same for months.
+    /// Like `daily`, for months.
     pub monthly: usize,
 }
 
-/// Returns the number of the period that contains a day, which is counted from 1970.
+/// Maps a day, counted from 1970, to the number of its period.
 type Period = fn(i64) -> i64;
 
 impl KeepRule {
@@ -43,7 +43,7 @@ impl KeepRule {
     }
 }
 
-/// Returns the number of the month of a day, both counted from 1970.
+/// Maps a day to the number of its month. Days and months are counted from 1970.
 fn month(day: i64) -> i64 {
     let Day { year, month, .. } = Day::from_epoch_days(day);
     i64::from(year - 1970) * 12 + i64::from(month) - 1

@@ -7,14 +7,16 @@ use crate::kv::Database;
 use crate::kv::lease::{Lease, RENEW_INTERVAL};
 use crate::{Error, Result};
 
-/// Attempts to get the lease. In this time the lease of a stopped node expires.
+/// Number of attempts to acquire the lease. Together they last long enough for the lease of a stopped node to
+/// expire.
 const ATTEMPTS: u32 = 5;
 
 /// The right to make a backup.
 pub struct BackupLease(Lease);
 
 impl BackupLease {
-    /// Acquires the lease. `Overloaded` if another node has it. `node_id` and `single_node`: as for [`Lease::new`].
+    /// Acquires the lease. `Overloaded` if another node has it. For `node_id` and `single_node`, see
+    /// [`Lease::new`].
     pub async fn acquire(db: &Database, node_id: Option<u64>, single_node: bool) -> Result<Self> {
         let mut lease = Lease::new(db.clone(), state::lease(), node_id, single_node);
         for attempt in 1..=ATTEMPTS {
@@ -40,7 +42,7 @@ impl BackupLease {
                         Ok(false) => {
                             break Err(Error::Unavailable("another node has taken over the backup".into()));
                         }
-                        // The next backup continues where this one ends.
+                        // Cancelling loses little: the next backup reuses what this one has copied.
                         Err(error) => break Err(error),
                     },
                 }

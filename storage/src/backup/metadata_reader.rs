@@ -16,9 +16,9 @@ use crate::{Error, Result};
 
 /// Reads a database page by page.
 pub(super) enum MetadataReader {
-    /// At one version.
+    /// Reads everything at one version.
     Scan(Option<PairScan>),
-    /// In transactions.
+    /// Reads in one or more transactions.
     Pages(Box<PagedReader>),
 }
 
@@ -43,7 +43,7 @@ impl MetadataReader {
         })
     }
 
-    /// Returns whether all pairs so far are of one version.
+    /// Returns whether all pairs so far were read at the same version.
     pub(super) fn is_exact(&self) -> bool {
         match self {
             Self::Scan(_) => true,

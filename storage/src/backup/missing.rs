@@ -1,4 +1,4 @@
-//! Decides which messages of a backup an account lacks, by what it has now.
+//! Compares a backup with an account's current messages to find the messages that the account lacks.
 
 use std::collections::HashMap;
 
@@ -15,26 +15,29 @@ pub(super) struct MessageCopy {
     pub(super) body: BodyId,
     pub(super) date: Timestamp,
     pub(super) size_octets: u64,
-    /// Whether it may take the place of a copy in another mailbox, because it was moved. Not in the trash: what is
-    /// there was deleted.
+    /// Whether this message may have been moved here, and so may match a message of the backup in another
+    /// mailbox. False in the trash, since messages there count as deleted.
     pub(super) may_have_moved: bool,
 }
 
 /// Messages that were not matched by their body.
 #[derive(Debug, Default)]
 pub(super) struct Unmatched {
-    /// Those of the backup.
+    /// Unmatched messages of the backup.
     pub(super) backup: Vec<MessageCopy>,
-    /// Those that the account has now. Some may have been restored before: then they have a new body.
+    /// Unmatched messages that the account has now. Some may come from an earlier restore, which gave them a
+    /// new body.
     pub(super) present: CopiesByText,
 }
 
-/// Messages by date and size, which a restored message shares with the one in the backup.
+/// Messages indexed by date and size. A restored message has the same date and size as its original in the
+/// backup.
 #[derive(Debug, Default)]
 pub(super) struct CopiesByText(HashMap<(Timestamp, u64), Vec<MessageCopy>>);
 
-/// Matches each message of the backup with one that has the same body: one in the same mailbox, else one in another.
-/// Each message matches once, so that a deleted copy is noticed although another copy remains.
+/// Matches each message of the backup with a current message that has the same body, preferably in the same
+/// mailbox. Each message is matched at most once, so that a deleted copy is noticed even if another copy
+/// remains.
 pub(super) fn match_bodies(backup: Vec<MessageCopy>, present: Vec<MessageCopy>) -> Unmatched {
     let mut here: HashMap<(BodyId, Option<usize>), Vec<MessageCopy>> = HashMap::new();
     for copy in present {

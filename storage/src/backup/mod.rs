@@ -1,13 +1,14 @@
 //! Online backups of an installation in another bucket or folder, and restore from them.
 //!
-//! A backup is a snapshot of the metadata and the objects with bodies that it names. The metadata is cut into
-//! pieces named by their content, so that each backup writes only the pieces that have changed. Objects are
-//! immutable and copied once.
+//! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
+//! metadata is cut into pieces named by their content, so that each backup writes only the pieces that have
+//! changed. Objects are immutable and copied once.
 //!
-//! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target` (what is
-//! where), `metadata_reader` and `inventory` (the source), `run` (one backup) with `recorded_copier`, `copied_objects`,
-//! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database), `foreign_message`,
-//! `missing` and `restore` (accounts), `restore_objects` (a whole installation); `state` and `lease` (shared by the nodes).
+//! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
+//! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
+//! `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
+//! backup like a database), `foreign_message`, `missing` and `restore` (accounts), `restore_objects` (a whole
+//! installation); `state` and `lease` (shared by the nodes).
 
 mod contents;
 mod copied_objects;

@@ -1,5 +1,5 @@
-//! Copies objects with message bodies, and records multipart uploads in progress, so that a later run can abort those
-//! of an interrupted one. Backups and standbys use it.
+//! Copies objects with message bodies, and records multipart uploads in progress, so that the next run can
+//! abort them if this run is interrupted. Backups and standbys use it.
 
 use std::sync::Arc;
 
@@ -15,17 +15,18 @@ use crate::{Error, Result};
 /// Name of the target in errors of backups.
 pub(super) const BACKUP_TARGET: &str = "the target of backups";
 
-/// Copies objects to one target. Only one may exist for each target and database.
+/// Copies objects to one target. Only one copier may exist for each target and database.
 pub(crate) struct RecordedCopier {
     copier: ObjectCopier,
     /// Records uploads in progress.
     db: Database,
-    /// What errors call the target.
+    /// Name of the target in error messages.
     target_name: &'static str,
 }
 
 impl RecordedCopier {
-    /// `records`: the database that records uploads, and what errors call the target.
+    /// Creates a copier. `records` contains the database that records uploads, and the target's name for
+    /// error messages.
     pub(crate) fn new(
         source: Arc<ObjectClient>,
         target: Arc<ObjectClient>,
@@ -36,7 +37,8 @@ impl RecordedCopier {
         Self { copier, db: records.0, target_name: records.1 }
     }
 
-    /// Copies an object and reads the copy back. `octets`: its length, if known. `None` if the source does not have it.
+    /// Copies an object and reads the copy back. `octets` is the object's length, if known. Returns `None` if
+    /// the source does not have the object.
     pub(crate) async fn copy(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<CopiedObject>> {
         let octets = match octets {
             Some(octets) => octets,
@@ -96,7 +98,7 @@ impl RecordedCopier {
     }
 }
 
-/// Adds to an error that it concerns the target with this name.
+/// Adds the target's name to an error.
 pub(super) fn at_target(name: &str, error: Error) -> Error {
     match error {
         Error::Unavailable(text) => Error::Unavailable(format!("{name}: {text}").into()),

@@ -42,21 +42,23 @@ pub struct BackupSummary {
     pub metadata_octets: u64,
     /// Number of objects with message bodies.
     pub objects: u64,
-    /// Their octets.
+    /// Total length of those objects, in octets.
     pub object_octets: u64,
-    /// Octets that this backup has written; it shares the others with earlier ones.
+    /// Octets that this backup has written. The rest of its data is shared with earlier backups.
     pub written_octets: u64,
-    /// Objects that the metadata names and that were missing in the storage of bodies: their mail was lost before.
+    /// Number of objects that the metadata names but that were missing from the storage of bodies. Their mail
+    /// was already lost before the backup.
     pub missing_objects: u64,
-    /// Whether all metadata is of one moment. Otherwise some mail that moved or arrived during the backup may be
-    /// missing.
+    /// Whether all metadata was read at one version. If not, mail that was moved or delivered during the
+    /// backup may be missing.
     pub is_exact: bool,
 }
 
 /// A complete backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// Newest format of the metadata that the release has written. Earlier releases cannot read it.
+    /// Newest data format of the release that wrote the backup. Releases that know only older formats cannot
+    /// read the backup.
     pub(super) data_format: DataFormat,
     pub(super) summary: BackupSummary,
     /// Pieces of the mail database.

@@ -17,10 +17,11 @@ use crate::mailstore::{
 use crate::types::{AccountId, Address, BodyId, DomainId, MailboxId, Uid};
 use crate::{Error, Result};
 
-/// Octets of a message that a filter gets: its header, or the first part of it.
+/// Number of octets from the start of a message that a filter receives. They contain the header, or its first
+/// part.
 const HEADER_OCTETS: u64 = 64 << 10;
 
-/// Decides by its first octets whether a message is restored.
+/// Decides from the first octets of a message whether the message is restored.
 pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
 
 /// What to restore.
@@ -30,20 +31,20 @@ pub struct RestoreWish {
     pub address: Address,
     /// Only this mailbox and those below it.
     pub folder: Option<MailboxName>,
-    /// Only messages that it accepts.
+    /// Only messages that this filter accepts.
     pub filter: Option<HeaderFilter>,
     /// Restores all messages, not only missing ones, into mailboxes below this one.
     pub into: Option<MailboxName>,
 }
 
-/// What became of a mailbox.
+/// Result of the restore for one mailbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestoredFolder {
-    /// Its name, to which messages were restored.
+    /// Name of the mailbox to which the messages were restored.
     pub name: MailboxName,
     /// Messages restored.
     pub restored: u64,
-    /// Messages that the account has.
+    /// Messages that the account already had.
     pub present: u64,
     /// Messages that cannot be read in the backup.
     pub unreadable: u64,
@@ -76,11 +77,11 @@ pub struct AccountRestore<'a> {
 struct Folder {
     old: Mailbox,
     name: MailboxName,
-    /// `None`: it does not exist yet.
+    /// Id of the mailbox in the running installation; `None` if it does not exist yet.
     now: Option<MailboxId>,
 }
 
-/// What to do with a message of the backup that no message of the account has the body of.
+/// What to do with a message of the backup if no current message of the account has the same body.
 enum MessageState {
     Missing,
     /// It was restored before.
@@ -133,9 +134,10 @@ impl AccountRestore<'_> {
         Ok(totals)
     }
 
-    /// Returns the account as the backup has it, and as it is now. It may have had another address.
+    /// Returns the account as it is in the backup, and as it is now. Its address may have changed since the
+    /// backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
-        // The backup may be that of another installation, with other accounts under the same ids.
+        // The backup may come from another installation, in which the same ids belong to different accounts.
         let same_in = async |directory: &Directory, account: &Account| {
             Ok::<_, Error>(
                 directory.account(account.id).await?.filter(|found| found.created == account.created),
@@ -153,7 +155,7 @@ impl AccountRestore<'_> {
         Ok((old, renamed.or(present)))
     }
 
-    /// Finds for each mailbox of the backup the one to which its messages belong.
+    /// Finds, for each mailbox of the backup, the current mailbox to which its messages are restored.
     async fn folders(
         &self,
         wish: &RestoreWish,
@@ -211,7 +213,8 @@ impl AccountRestore<'_> {
         }
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
-            // The domain may allow fewer by now. One that has expired is deleted again within a minute.
+            // Creation can fail because the domain now allows fewer personal aliases. An expired alias is
+            // created, and deleted again within a minute.
             match self.directory.create_personal_alias(account.id, alias).await {
                 Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
                 created => created?,
@@ -229,7 +232,7 @@ impl AccountRestore<'_> {
         Ok(account)
     }
 
-    /// Returns the aliases in the account's domain that name it.
+    /// Returns the aliases in the account's domain that point to the account.
     async fn aliases_of(&self, address: &Address) -> Result<Vec<Alias>> {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
@@ -254,8 +257,8 @@ impl RestoreWish {
 }
 
 impl Messages<'_> {
-    /// Returns the messages of the backup that no message of the account matches by its body, and the messages that
-    /// may match by their text.
+    /// Returns the messages of the backup that match no current message by body id, and the current messages
+    /// that may still match them by their text.
     async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
         let is_apart = self.wish.into.is_some();
         let mut here = Vec::new();
@@ -372,8 +375,8 @@ impl Messages<'_> {
         Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
     }
 
-    /// Finds out whether the filter accepts a message, and whether the account has one with the same text, which an
-    /// earlier restore has added.
+    /// Checks whether the filter accepts a message, and whether an earlier restore has already added a
+    /// message with the same text to the account.
     async fn message_state(
         &self,
         copy: &MessageCopy,
@@ -400,7 +403,7 @@ impl Messages<'_> {
                     return Ok(MessageState::Present);
                 }
                 Ok(_) => {}
-                // Deleted meanwhile, or damaged: the backup has it.
+                // The candidate was deleted meanwhile or is damaged, so it does not count as a match.
                 Err(error) if is_damage(&error) => {}
                 Err(error) => return Err(error),
             }
@@ -430,7 +433,7 @@ impl Messages<'_> {
             }
             let restored = messages.len() as u64;
             match self.restore.mail.append(self.account, mailbox, messages, Quota::default()).await {
-                // A shared body was deleted meanwhile.
+                // A shared body was deleted meanwhile. Retry with bodies that are copied from the backup.
                 Err(Error::Invalid(_)) if may_share => may_share = false,
                 appended => {
                     appended?;

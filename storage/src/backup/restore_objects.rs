@@ -13,15 +13,16 @@ use crate::limits::{BACKUP_CONCURRENCY, MIGRATION_TIMEOUT};
 use crate::{Error, Result};
 
 impl BackupContents {
-    /// Copies the objects with message bodies that `to` lacks, and marks it as the installation's own. Returns how many
-    /// the backup has. `Invalid` if another installation uses it; `Corrupt` if an object is damaged in the backup.
+    /// Copies the objects with message bodies that `to` lacks, and writes the installation's ownership marker
+    /// to `to`. Returns the number of objects in the backup. `Invalid` if another installation uses `to`;
+    /// `Corrupt` if an object is damaged in the backup.
     pub async fn copy_objects(&self, to: Bucket, progress: &(dyn Fn(u64) + Send + Sync)) -> Result<u64> {
         let owner = self.databases.mail.run(async |tx| ExpectedOwner::known(tx).await).await?;
         let owner = owner.map(|owner| ExpectedOwner { is_placed: false, is_used: false, ..owner });
         let copier = ObjectCopier {
             source: self.target.objects.clone(),
             target: ObjectClient::new(to, MIGRATION_TIMEOUT, owner),
-            // An upload in parts that is interrupted would leave some that nothing deletes.
+            // Multipart uploads are not used, because nothing would delete the parts of an interrupted one.
             whole_octets: u64::MAX,
             rate: TransferRate::default(),
         };

@@ -1,5 +1,5 @@
-//! Makes one backup: copies a snapshot of the metadata, then the objects that it names, and completes it by writing
-//! its manifest. What an interrupted run has copied is used by the next one.
+//! Makes one backup: copies a snapshot of the metadata, then the objects that it names, and completes it by
+//! writing its manifest. If a run is interrupted, the next run reuses what was copied.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -44,13 +44,13 @@ pub enum BackupProgress {
 pub struct BackupRun<'a> {
     /// What is copied.
     pub source: &'a BackupSource,
-    /// Where to.
+    /// The bucket or folder that receives the backup.
     pub target: &'a BackupTarget,
     /// Limit for reading and writing; `None`: as fast as possible.
     pub octets_per_second: Option<u64>,
     /// Which old backups stay.
     pub keep: KeepRule,
-    /// Whether an empty target is accepted although earlier backups were there.
+    /// Whether an empty target is accepted even though it should contain earlier backups.
     pub is_new_target: bool,
     /// Receives the progress.
     pub progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
@@ -115,8 +115,8 @@ impl BackupRun<'_> {
         Ok(summary)
     }
 
-    /// Copies metadata and objects. If objects were deleted since the snapshot, takes a new one. Returns the objects
-    /// that are missing for good.
+    /// Copies metadata and objects. If objects were deleted since the snapshot, takes a new snapshot. Returns
+    /// the objects that are missing for good.
     async fn copy(
         &self,
         copied: &mut CopiedObjects,
@@ -132,7 +132,8 @@ impl BackupRun<'_> {
                 (self.progress)(BackupProgress::Objects(done));
             };
             let gone = copied.add_missing(&metadata.inventory.objects, self.target, &progress).await?;
-            // An object that two snapshots name was not deleted by garbage collection in between.
+            // If an object was already missing for an earlier snapshot and this snapshot still names it,
+            // garbage collection did not delete it: it is lost.
             if gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
                 for name in &gone {
                     tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
@@ -144,7 +145,7 @@ impl BackupRun<'_> {
         }
     }
 
-    /// Copies the metadata of one moment.
+    /// Copies one snapshot of the metadata.
     async fn copy_metadata(&self, written: &WrittenBlobs) -> Result<CopiedMetadata> {
         let InstallationDatabases { mail, config } = &self.source.databases;
         let at = self.free_time().await?;
@@ -163,7 +164,7 @@ impl BackupRun<'_> {
         Ok(CopiedMetadata { at, inventory, mail, directory, is_exact })
     }
 
-    /// Copies the pairs of these roles from one database. Returns whether all are of one version.
+    /// Copies the pairs of these roles from one database. Returns whether all were read at the same version.
     async fn copy_database(
         &self,
         db: &Database,
@@ -190,7 +191,8 @@ impl BackupRun<'_> {
         }
     }
 
-    /// Returns the current time, or a later one if a backup has it already.
+    /// Returns the time that identifies the new backup: the current time, but at least one second after the
+    /// last backup.
     async fn free_time(&self) -> Result<Timestamp> {
         let now = Timestamp::now().as_secs();
         let last = self.target.times().await?.last().map_or(i64::MIN, |last| last.as_secs());

@@ -1,5 +1,6 @@
-//! Cuts sorted pairs into pieces, each an object of a backup. The cuts depend on the keys nearby only, so that a
-//! change of some pairs changes the pieces around them, and all others keep their names.
+//! Cuts sorted pairs into pieces, each an object of a backup. The position of a cut depends only on nearby
+//! keys. Changing a few pairs therefore changes only the pieces around them, and all other pieces keep their
+//! names.
 
 use bytes::{Buf, Bytes};
 

@@ -51,7 +51,7 @@ pub(super) struct TableWriter {
     index: TableIndex,
 }
 
-/// Pieces that exist in the target, and how many octets were added.
+/// Pieces that exist in the target, and the number of octets that this run has written.
 #[derive(Default)]
 pub(super) struct WrittenBlobs {
     pub(super) known: Mutex<HashSet<BlobId>>,
@@ -88,8 +88,9 @@ impl BackupTarget {
         self.bucket.name()
     }
 
-    /// Checks that the target belongs to this installation, and marks an empty one. `Invalid` if it has other
-    /// content, or if it `is_known` to have backups and has none.
+    /// Checks that the target belongs to this installation, and writes the marker to an empty target.
+    /// `Invalid` if the target has other content, or if it has no marker although `is_known` says that it
+    /// should contain backups.
     pub(super) async fn claim(&self, installation: [u8; 16], is_known: bool) -> Result<()> {
         let name = self.name();
         let expected = format!("{MARKER_START}{}", BodyId(installation));
@@ -159,7 +160,7 @@ impl BackupTarget {
         self.write(&Path::from_iter([UNFINISHED, &name]), content).await.map(drop)
     }
 
-    /// Reads and decrypts an object that only backups have. Errors name it.
+    /// Reads and decrypts an object that only backups have. Errors include the object's name.
     pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
         let octets = self.objects.get_named(path).await?;
         self.key.open(path.as_ref().as_bytes(), &octets).map_err(|error| match error {
@@ -230,7 +231,7 @@ impl TableWriter {
         self.write(target, chunks, written).await
     }
 
-    /// Writes the last piece and the list of all; returns its id.
+    /// Writes the last piece, then the list of all pieces. Returns the id of the list.
     pub(super) async fn finish(mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
         let last = self.chunker.finish();
         self.write(target, last.into_iter().collect(), written).await?;

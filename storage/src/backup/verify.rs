@@ -30,7 +30,7 @@ pub struct BackupVerification {
     pub pieces: u64,
     /// Objects with message bodies checked.
     pub objects: u64,
-    /// Their octets.
+    /// Total length of those objects, in octets.
     pub octets: u64,
     /// Number of all problems.
     pub problem_count: u64,
@@ -45,8 +45,8 @@ struct Verification {
 }
 
 impl BackupTarget {
-    /// Verifies all backups. Reads all metadata, and the objects with message bodies too unless `is_quick`: then only
-    /// their existence and length are checked. Calls `progress` with the number of objects checked.
+    /// Verifies all backups. Reads all metadata and all objects with message bodies. With `is_quick`, checks
+    /// only the existence and length of those objects. Calls `progress` with the number of objects checked.
     pub async fn verify(
         &self,
         is_quick: bool,

@@ -1,5 +1,5 @@
-//! Background tasks of the body store: packing and garbage collection on the node that holds the lease, and
-//! on every node a check of the bucket that is repeated until it succeeds.
+//! Background tasks of the body store. The node that holds the lease packs and collects garbage. Every node
+//! repeats the check of the bucket until it succeeds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,8 +25,8 @@ const CHECKED_EVERY: Duration = Duration::from_secs(10);
 const LOOKED_EVERY: Duration = Duration::from_secs(5);
 /// First delay after a failed packing run; doubles, with jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// Longest such delay. Packing resumes at the latest this long after the object store has recovered, if no
-/// other request notices that earlier.
+/// Longest delay after a failed packing run. Packing resumes at most this long after the object store has
+/// recovered, and earlier if another request notices the recovery.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// A failed packing run.
@@ -34,7 +34,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(30);
 pub(super) struct PackFailure {
     /// Delay before the next run, without jitter. Ends early if the object store recovers.
     pub(super) pause: Duration,
-    /// Number of failed requests when the run started. Any later failure may have caused this one.
+    /// Number of failed requests when the run started. Any request that failed after that may be the cause of
+    /// the run's failure.
     pub(super) known_failures: Failures,
 }
 
@@ -67,13 +68,13 @@ impl BodyStore {
         }
     }
 
-    /// Returns access to the lease of the node that packs and collects garbage. Two holders would only do the
-    /// same work twice.
+    /// Returns a handle to the lease for packing and garbage collection. If two nodes held it at once, they
+    /// would only duplicate work.
     fn lease(&self) -> Lease {
         self.lease_of(keys::lease())
     }
 
-    /// Returns this node's access to a lease in the same database.
+    /// Returns this node's handle to the lease with this key, in the body store's database.
     pub(crate) fn lease_of(&self, key: Bytes) -> Lease {
         let BodyStoreConfig { node_id, single_node, .. } = self.inner.config;
         Lease::new(self.inner.db.clone(), key, node_id, single_node)
@@ -125,14 +126,15 @@ impl BodyStore {
         }
     }
 
-    /// Waits until there is enough to pack or it is old enough. After a failure, waits for a delay, or until
-    /// the object store recovers: until it answers any request, or accepts a write if only writes had failed.
+    /// Waits until a segment's worth is staged or `max_staged_age` has passed. After a failure, waits instead
+    /// until the backoff ends or the object store recovers. The store has recovered when it answers any
+    /// request or, if only writes had failed, when it accepts a write.
     pub(super) async fn wait_for_next_pack(
         &self,
         failed: Option<PackFailure>,
         is_leaseholder: &tokio::sync::watch::Receiver<bool>,
     ) {
-        // Both outcomes end the wait.
+        // The result is ignored: the caller continues after a timeout too.
         let _ = match failed {
             Some(PackFailure { pause, known_failures }) => {
                 tokio::time::timeout(pause, self.inner.objects.is_back_after(known_failures)).await

@@ -14,7 +14,7 @@ pub struct BodyStoreConfig {
     /// streamed to an object of its own.
     pub staging_octets: usize,
     /// Octets of longer bodies that may be stored in the metadata while the object store is unavailable.
-    /// Beyond it such bodies fail with `DiskFull`; shorter ones are still staged.
+    /// Beyond this limit, writing such a body fails with `DiskFull`; shorter ones are still staged.
     pub max_fallback_octets: u64,
     /// Staged octets that trigger writing a segment.
     pub segment_octets: usize,
@@ -22,9 +22,9 @@ pub struct BodyStoreConfig {
     pub max_staged_age: Duration,
     /// Part length of multipart uploads, in octets. S3 requires at least 5 MiB.
     pub part_octets: usize,
-    /// Memory for all concurrent uploads of long bodies, in octets; each takes two parts. Writers wait for it
-    /// for at most `retry_timeout`, then store their bodies in the metadata, as if the object store were
-    /// unavailable.
+    /// Memory for all concurrent uploads of long bodies, in octets. Each upload needs memory for two parts. A
+    /// writer waits for memory for at most `retry_timeout`, then stores its body in the metadata, as if the
+    /// object store were unavailable.
     pub upload_octets: usize,
     /// Memory for decrypted frames, in octets.
     pub cache_octets: u64,
@@ -43,7 +43,7 @@ pub struct BodyStoreConfig {
     /// before a crash. Without an id, that lease must expire first.
     pub node_id: Option<u64>,
     /// Id for the bucket's ownership marker if the store is new; `None`: a random one. All nodes of a cluster
-    /// must pass the same.
+    /// must pass the same id.
     pub new_owner_id: Option<[u8; 16]>,
     /// Interval between garbage collection runs.
     pub collect_interval: Duration,

@@ -38,8 +38,8 @@ fn reference(octets: &Bytes) -> Result<()> {
     })
 }
 
-/// Key that records an object which a migration copies or has copied. One of the checks of
-/// [`crate::migrate`].
+/// Decodes the key by which a migration records an object that it is copying or has copied. This is one of
+/// the checks of [`crate::migrate`].
 pub(crate) fn noted(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| {
         let name = ObjectName::from_migration_key(octets)?;
@@ -70,8 +70,8 @@ fn domain_key(octets: &Bytes) -> Result<()> {
     domain_keys::decode_copy(octets).map(|_| ())
 }
 
-/// Encrypts the octets as a frame and opens it: two octets with the expected plaintext length, then codec and
-/// content.
+/// Encrypts the input as a frame and opens it. The input consists of the expected plaintext length (two
+/// octets), the codec and the content.
 fn frame(octets: &Bytes) -> Result<()> {
     let Some((expected, encoded)) = octets.split_first_chunk::<2>() else { return Ok(()) };
     let expected = usize::from(u16::from_be_bytes(*expected));

@@ -10,14 +10,15 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use crate::types::BodyId;
 
-/// Returns the object that a stored pair names, with its length if the pair has it. `None` if it names none. Copies
-/// of domain keys do not count: the metadata has them too.
+/// Returns the object that a stored pair refers to, with the object's length if the pair records it. `None`
+/// if the pair refers to no object. Copies of domain keys are left out, because the metadata contains those
+/// keys too.
 pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
     match key.first() {
         Some(&subspace::SEGMENT) => {
             let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
             let segment = ObjectName::Segment(SegmentId(reader.fixed()?));
-            // The other keys are those of the bodies in it.
+            // Longer keys list the bodies in the segment.
             if !reader.rest().is_empty() {
                 return Ok(None);
             }
@@ -46,8 +47,9 @@ pub(crate) fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     }
 }
 
-/// Returns whether the metadata knows an object: a record names it, it is being uploaded, or it will be deleted.
-/// Names are never used again, so an object that was known and is no longer was deleted.
+/// Returns whether the metadata knows an object: a record names it, it is being uploaded, or it is scheduled
+/// for deletion. Names are never reused, so an object that was known earlier and is unknown now has been
+/// deleted.
 pub(crate) async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     let record = match name {
         ObjectName::Segment(id) => keys::segment(id),
@@ -85,15 +87,15 @@ pub(crate) async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {
     Ok(tx.get_snapshot(&keys::body(id)).await?.is_some())
 }
 
-/// Returns what refers to a body, at most `limit` owners.
+/// Returns at most `limit` owners of a body.
 pub(crate) async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -> Result<Vec<Owner>> {
     let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
     let pairs = tx.range(keys::references(id), options).collect().await?;
     pairs.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
 }
 
-/// Returns the first body from this id on, with the object that contains it, if it is in one. For random ids that is a
-/// random body; `None` beyond the last one.
+/// Returns the first body with an id of at least `id`, and the object that contains it, if any. A random id
+/// thus selects a random body. `None` if no body follows.
 pub(crate) async fn body_after(
     tx: &mut Transaction,
     id: BodyId,

@@ -1,5 +1,5 @@
-//! Reads bodies from the object store alone, given the cluster key, after the metadata was lost. Owners are
-//! known as of packing; what happened to the messages since is not.
+//! Reads bodies from the object store alone, given the cluster key, after the metadata was lost. The objects
+//! record each body's owners at the time of packing, so later changes to the messages are unknown.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl RecoverableBody {
 }
 
 impl BucketRecovery {
-    /// Reads the domain keys. `Corrupt` if another cluster key wraps them.
+    /// Reads the domain keys. `Corrupt` if they were wrapped with another cluster key.
     pub async fn open(bucket: impl Into<Bucket>, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
         let objects = ObjectClient::new(bucket.into(), Duration::from_secs(10), None);
         let cluster = ClusterKey::new(cluster_key);
@@ -71,8 +71,9 @@ impl BucketRecovery {
         Ok(Self { objects, domains })
     }
 
-    /// Returns the bodies of one object after the other, in no particular order. An object with a damaged footer
-    /// yields an error, and the others follow. Bodies that were moved to another object may come twice.
+    /// Streams the bodies of each object, with the objects in no particular order. An object with a damaged
+    /// footer yields an error, and the stream continues. A body that was moved to another object may be
+    /// returned twice.
     pub fn objects(&self) -> impl Stream<Item = Result<Vec<RecoverableBody>>> + Send + '_ {
         let listed = stream::iter(&ObjectName::FOLDERS[..2]).flat_map(|folder| self.objects.list(folder));
         listed

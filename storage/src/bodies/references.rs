@@ -10,7 +10,7 @@ use crate::types::{AccountId, BodyId, MailboxKey, Uid};
 use crate::{Error, Result};
 
 impl BodyStore {
-    /// Returns where an account has messages with this body, at most `limit` of them.
+    /// Returns the locations of at most `limit` messages of the account that have this body.
     pub(crate) async fn messages_with(
         &self,
         tx: &mut Transaction,
@@ -34,10 +34,11 @@ impl BodyStore {
         tx.set(keys::reference(id, owner), Bytes::new());
     }
 
-    /// Adds a reference to a body of which the caller holds none. `Invalid` if the body was deleted. If it is
-    /// deleted before the commit, the commit fails.
+    /// Adds a reference to a body to which the caller holds no other reference. `Invalid` if the body was
+    /// deleted. If it is deleted before the commit, the commit fails.
     pub async fn add_checked_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) -> Result<()> {
-        // With a conflict range, since garbage collection clears this record when it deletes the body.
+        // This read adds a conflict range, because garbage collection clears this record when it deletes the
+        // body.
         if tx.get(&keys::body(id)).await?.is_none() {
             return Err(Error::Invalid(format!("body {id} no longer exists").into()));
         }

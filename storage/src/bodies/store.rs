@@ -97,7 +97,7 @@ impl BodyStore {
     /// Checks that the bucket belongs to this cluster and has all features that the body store needs.
     /// `Invalid` names a problem that only an operator can fix (wrong credentials, missing bucket, another
     /// cluster's bucket, missing feature). After `Unavailable` the background tasks repeat the check, and new
-    /// bodies stay staged. Returns `None` for a folder; of a shared folder only the owner is checked.
+    /// bodies stay staged. Returns `None` for a folder; for a shared folder, only the owner is checked.
     pub async fn check_bucket(&self) -> Result<Option<BucketReport>> {
         let report = self.inner.objects.check().await?;
         if self.bucket().is_shared() {

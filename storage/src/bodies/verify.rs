@@ -28,7 +28,7 @@ pub struct VerifyOptions {
     pub read_bodies: bool,
 }
 
-/// Progress of a verification, and at its end the result.
+/// Progress of a verification; once it has ended, its result.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VerifyReport {
     /// Bodies checked.
@@ -207,7 +207,8 @@ impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
         }
     }
 
-    /// Returns what the metadata know of an object. Reads one version of them, since it may change meanwhile.
+    /// Returns what the metadata says about an object. Reads everything in one transaction, since the
+    /// object's state may change meanwhile.
     async fn usage(&self, name: ObjectName, size: u64) -> Result<ObjectUsage> {
         let mut tx = self.bodies.inner.db.begin();
         let is_named = match name {
@@ -236,7 +237,7 @@ impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
     }
 }
 
-/// What the metadata know of an object.
+/// What the metadata says about an object.
 enum ObjectUsage {
     /// A record names it.
     Named,
@@ -247,7 +248,7 @@ enum ObjectUsage {
     Unknown,
 }
 
-/// Checks one body or its references. Many of them run at once.
+/// Checks one body or its references. Many such checks run concurrently.
 #[derive(Clone, Copy)]
 struct BodyCheck<'a> {
     bodies: &'a BodyStore,
@@ -382,7 +383,7 @@ impl BodyCheck<'_> {
     /// Decrypts all frames, without the cache.
     async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<()> {
         let stored = match self.bodies.stored(id, record).await {
-            // The domain's key was erased, so that its bodies cannot be read.
+            // The domain's key was erased on purpose, so an unreadable body is not damage.
             Err(Error::NotFound(_)) => return Ok(()),
             stored => stored?,
         };

@@ -26,7 +26,7 @@ pub struct FailedOrder {
     pub failures: u32,
     /// When the next attempt is due.
     pub retry_at: Timestamp,
-    /// Until when the authority wants no request, even if an operator asks for one.
+    /// No request may be sent to the authority before this time, even if an operator asks for one.
     pub limited_until: Timestamp,
 }
 
@@ -44,7 +44,7 @@ pub enum Challenge<'a> {
 pub struct ChallengeAnswer {
     /// The host name or IP address that is checked.
     pub identifier: String,
-    /// Proves the account at the authority (RFC 8555 §8.1).
+    /// The key authorization, which proves control of the ACME account (RFC 8555 §8.1).
     pub key_authorization: String,
 }
 

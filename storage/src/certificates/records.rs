@@ -33,7 +33,7 @@ impl Record for CertificateRecord {
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct AccountRecord {
-    /// Credentials in the form of the ACME client.
+    /// The account's credentials, in the ACME client's format, encrypted.
     pub(super) sealed_credentials: Vec<u8>,
 }
 
@@ -91,7 +91,8 @@ pub(super) fn changed_key() -> Bytes {
     below(CHANGED).finish()
 }
 
-/// The directory's URL may be longer than a key.
+/// Returns the key of an ACME account. The directory's URL is hashed, since it may exceed the length limit of
+/// keys.
 pub(super) fn account_key(directory: &str) -> Bytes {
     below(ACCOUNT).fixed(blake3::hash(directory.as_bytes()).as_bytes()).finish()
 }

@@ -7,7 +7,7 @@ use crate::kv::{Database, Lease, RangeOptions, Transaction, Watch};
 use crate::types::{Secret, Timestamp, sealed};
 use crate::{Result, limits};
 
-/// Authenticated with encrypted keys of certificates, and with credentials of accounts.
+/// Associated data for encrypting the private keys of certificates, and the credentials of ACME accounts.
 const KEY_CONTEXT: &[u8] = b"sterna certificate key";
 const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
 
@@ -43,8 +43,8 @@ impl CertificateStore {
         self.database.now().await
     }
 
-    /// Returns all certificates, and a watch that completes once they may have changed. Those whose key was
-    /// encrypted with another cluster key are left out.
+    /// Returns all certificates, and a watch that completes once they may have changed. A certificate is left
+    /// out if its key was encrypted with another cluster key.
     pub async fn certificates(&self) -> Result<(Vec<IssuedCertificate>, Watch)> {
         let read = async |tx: &mut Transaction| {
             let pairs = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
@@ -62,8 +62,8 @@ impl CertificateStore {
         Ok((certificates, changed))
     }
 
-    /// Stores a certificate in place of the one for the same names, ends the record of failed orders for it, and
-    /// deletes certificates that have expired at `now` (by the wall clock).
+    /// Stores a certificate in place of the one for the same names, deletes the record of failed orders for
+    /// it, and deletes certificates that have expired at `now` (by the wall clock).
     pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
         let id = new.id();
         let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());
@@ -84,8 +84,8 @@ impl CertificateStore {
         self.database.run_idempotent(put).await
     }
 
-    /// Returns the credentials of the account at the authority with this directory; `None` if there are none
-    /// that this cluster key decrypts.
+    /// Returns the credentials of the account at the authority with this ACME directory URL. `None` if none
+    /// are stored, or if this cluster key cannot decrypt them.
     pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
         let key = records::account_key(directory);
         let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
@@ -110,7 +110,7 @@ impl CertificateStore {
         self.database.run_idempotent(set).await
     }
 
-    /// Returns the failed order for a certificate, if the last one failed.
+    /// Returns the failure of the last order for a certificate; `None` if that order did not fail.
     pub async fn failed_order(&self, id: CertificateId) -> Result<Option<FailedOrder>> {
         let value = self.database.run(async |tx| tx.get(&records::failed_order_key(id)).await).await?;
         value.map(|value| Ok(FailedOrderRecord::decode(&value)?.into())).transpose()
@@ -139,7 +139,7 @@ impl CertificateStore {
         Ok(Some(ChallengeAnswer { identifier, key_authorization }))
     }
 
-    /// Stores the answer to a challenge. All nodes give it from now on.
+    /// Stores the answer to a challenge. From now on every node can answer the challenge.
     pub async fn put_challenge(&self, challenge: Challenge<'_>, answer: ChallengeAnswer) -> Result<()> {
         let ChallengeAnswer { identifier, key_authorization } = answer;
         let (key, record) =

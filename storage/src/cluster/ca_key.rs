@@ -5,7 +5,7 @@ use super::model::ClusterId;
 use crate::types::{Secret, sealed};
 use crate::{Error, Result};
 
-/// Authenticated with the ciphertext, followed by the cluster's id.
+/// Start of the associated data of the encrypted key. The cluster's id follows.
 const CONTEXT: &[u8; 8] = b"sternaA1";
 
 fn context(id: ClusterId) -> Vec<u8> {

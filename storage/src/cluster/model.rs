@@ -64,11 +64,11 @@ pub struct Node {
     pub removed: Option<Timestamp>,
     /// Highest data format that its release reads.
     pub data_format: DataFormat,
-    /// Where it is and what it is for.
+    /// Its region, its mail hosts, and whether it is a frontend.
     pub site: Site,
 }
 
-/// Where a node is and what it is for, as its configuration states it.
+/// What a node's configuration states about it: its region, its mail hosts, and whether it is a frontend.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Site {
     /// Its region; `None` if it states none.

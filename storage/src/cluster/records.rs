@@ -37,7 +37,7 @@ pub(super) struct NodeRecord {
     pub(super) certified_until: Timestamp,
     pub(super) joined: Timestamp,
     pub(super) removed: Option<Timestamp>,
-    /// A release that does not know this field removes it when it changes the record of its node.
+    /// A release that does not know this field drops it when it rewrites its own node's record.
     #[serde(default)]
     pub(super) data_format: DataFormat,
     #[serde(default)]

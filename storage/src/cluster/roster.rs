@@ -60,7 +60,8 @@ impl Roster {
         Self { database, cluster_key }
     }
 
-    /// Creates the cluster. Does nothing if it exists already; `Exists` if the database holds another one.
+    /// Creates the cluster. Does nothing if it exists already; `Exists` if the database holds another
+    /// cluster.
     pub async fn bootstrap(&self, founding: &ClusterBootstrap) -> Result<()> {
         let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = &founding.cluster;
         let sealed_key = ca_key::seal(&self.cluster_key, *id, authority_key);
@@ -187,7 +188,7 @@ impl Roster {
         let admit = async |tx: &mut Transaction| {
             consume_token(tx, &hash, now).await?;
             let NewNode { token: _, address, key, certified_until } = admission.clone();
-            // The node states its data format when it starts.
+            // The node reports its actual data format when it starts.
             let (data_format, is_frontend) = (DataFormat::FIRST, false);
             put_new(tx, TrustedNode { address, key, certified_until, data_format, is_frontend }, now).await
         };
@@ -214,7 +215,7 @@ impl Roster {
         self.change(id, |node| node.address = address.clone()).await
     }
 
-    /// Stores where a node is.
+    /// Stores a node's [`Site`].
     pub async fn set_site(&self, id: NodeId, site: &Site) -> Result<()> {
         self.change(id, |node| node.site = site.clone()).await
     }
@@ -257,8 +258,8 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// Removes all nodes except `kept`, the ones that hold this database, after a data loss. The others may
-    /// remember lost commits, and may have ids that are not in the store any more. Call this before serving
+    /// After a data loss, removes all nodes except `kept`, the nodes that hold this database. The other nodes
+    /// may remember lost commits, and may have ids that are no longer in the store. Call this before serving
     /// any node.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {

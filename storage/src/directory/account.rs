@@ -65,10 +65,10 @@ impl NewAccount {
 
 impl Directory {
     /// Creates an account. Before the account is written, `init_mailboxes` creates its data in other stores,
-    /// so that every account that can be found has its mailboxes. If that returns `Exists`, the id was used
-    /// before (the stores were restored to different moments), and another id is tried. `Exists` if the
-    /// address is an account or alias already. A crash between the two steps leaves mailboxes that nothing
-    /// can reach; their id is not reused.
+    /// so that every account that can be found has its mailboxes. If `init_mailboxes` returns `Exists`, the
+    /// id was used before (the stores were restored to different moments), and another id is tried. Fails
+    /// with `Exists` if the address is already an account or alias. A crash between the two steps leaves
+    /// mailboxes that nothing can reach; their id is not reused.
     pub async fn create_account<F>(
         &self,
         new: NewAccount,
@@ -127,8 +127,8 @@ impl Directory {
         self.account(id).await?.ok_or_else(missing)
     }
 
-    /// Marks an account as under a legal hold, or removes the mark. The hold itself is in the mail store, which a
-    /// transaction of the directory cannot read. `NotFound`.
+    /// Marks an account as under a legal hold, or removes the mark. The hold itself is in the mail store,
+    /// which a transaction of the directory cannot read. `NotFound` if there is no such account.
     pub async fn mark_held(&self, id: AccountId, is_held: bool) -> Result<()> {
         let mark = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, id).await?;
@@ -142,7 +142,8 @@ impl Directory {
     }
 
     /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until then [`Directory::deleted_accounts`] returns the account. `Invalid` after [`Directory::mark_held`].
+    /// later. Until then [`Directory::deleted_accounts`] returns the account. `Invalid` if
+    /// [`Directory::mark_held`] has marked the account.
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let missing = || Error::NotFound(format!("account {id}").into());
@@ -221,7 +222,7 @@ impl Directory {
             .database
             .run(async |tx| {
                 tx.clear(keys::deleted_account(id));
-                // An older release deletes an account without these.
+                // An older release leaves these keys behind when it deletes an account.
                 tx.clear(keys::held(id));
                 tx.clear_range(keys::former_addresses(id));
                 Ok(())
@@ -245,8 +246,9 @@ pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
     Ok([touched, CacheKey::Account(id)])
 }
 
-/// Assigns an address of the domain to an account, alias or group, and returns the affected cache key. `Exists` if
-/// the address is in use. A recipient with a mailbox on another server moves here.
+/// Assigns an address of the domain to an account, alias or group, and returns the affected cache key.
+/// `Exists` if the address is in use. If the address is a relay recipient (its mailbox is on another server),
+/// that record is replaced.
 pub(super) async fn claim_address(
     tx: &mut Transaction,
     domain: DomainId,

@@ -1,5 +1,5 @@
-//! Notifies subscribers that an account may have changed. Accounts share a fixed number of channels, so that
-//! none needs its own. A notification is only a hint: it may be meant for another account.
+//! Notifies subscribers that an account may have changed. Accounts share a fixed number of channels, which
+//! avoids one channel per account. A notification is only a hint: it may be meant for another account.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -17,9 +17,10 @@ use crate::{Error, Result, limits};
 pub struct AdminRole {
     /// Everything.
     pub server: bool,
-    /// These domains. Some may be deleted meanwhile; their ids are not reused.
+    /// The domains that it may administer. Some may have been deleted since; their ids are not reused.
     pub domains: BTreeSet<DomainId>,
-    /// Whether it may make changes that open the mail of other accounts to it, such as setting their passwords.
+    /// Whether it may make changes that give it access to the mail of other accounts, such as setting their
+    /// passwords.
     pub mail_access: bool,
 }
 
@@ -41,7 +42,7 @@ pub(super) struct AdminRoleRecord {
     account: u64,
     server: bool,
     domains: Vec<u64>,
-    /// Negative, since the roles of earlier releases have the access.
+    /// Stored negated, so that records of earlier releases, which lack this field, keep their access to mail.
     #[serde(default)]
     lacks_mail_access: bool,
 }
@@ -58,8 +59,8 @@ impl From<AdminRoleRecord> for AdminRole {
 }
 
 impl Directory {
-    /// Returns the role of an account. While the directory database is unavailable, this is the one in the local
-    /// replica, which may be out of date.
+    /// Returns the role of an account. While the directory database is unavailable, the role is read from the
+    /// local replica, which may be out of date.
     pub async fn admin_role(&self, account: AccountId) -> Result<AdminRole> {
         match self.uncached_source().value(&keys::admin_role(account)).await? {
             Some(value) => Ok(AdminRoleRecord::decode(&value)?.into()),
@@ -67,7 +68,8 @@ impl Directory {
         }
     }
 
-    /// Replaces the role of an account. It applies to the next request on each node. `NotFound`, `TooLarge`.
+    /// Replaces the role of an account. It applies to the next request on each node. Can fail with `NotFound`
+    /// or `TooLarge`.
     pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
         if role.domains.len() > limits::ROLE_DOMAINS {
             let text = format!("{} domains, at most {}", role.domains.len(), limits::ROLE_DOMAINS);
@@ -113,7 +115,7 @@ mod tests {
 
     #[test]
     fn role_of_earlier_release_has_mail_access() {
-        // Version, account 7, not the server, the domain 3.
+        // The octets are: record version 1, account 7, `server` false, and a list with the one domain 3.
         let role = AdminRole::from(AdminRoleRecord::decode(&[1, 7, 0, 1, 3]).expect("valid"));
         assert_eq!(role, AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true });
     }

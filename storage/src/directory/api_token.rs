@@ -14,7 +14,7 @@ use crate::kv::record::Record;
 use crate::types::{AccountId, DomainId, Timestamp};
 use crate::{Error, Result, limits};
 
-/// A token, without its secret. Stored: new fields go to the end.
+/// A token, without its secret. This type is stored, so add new fields only at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiToken {
     /// Hash of the secret.
@@ -25,9 +25,9 @@ pub struct ApiToken {
     pub created: Timestamp,
     /// Until when it is valid, by the wall clock.
     pub expires: Timestamp,
-    /// Whether it may change nothing.
+    /// Whether the token is limited to requests that change nothing.
     pub is_read_only: bool,
-    /// The only domains that it may administer; `None`: all that the account may.
+    /// The only domains that it may administer; `None`: all domains that the account may administer.
     pub domains: Option<BTreeSet<DomainId>>,
 }
 
@@ -36,7 +36,7 @@ impl Record for ApiToken {
 }
 
 impl ApiToken {
-    /// Returns what the token may do of that which its account may do now.
+    /// Returns the token's effective role: the account's current `role`, limited by the token's restrictions.
     pub fn restrict(&self, role: AdminRole) -> AdminRole {
         let Some(domains) = &self.domains else { return role };
         let allowed = domains.iter().filter(|domain| role.server || role.domains.contains(domain));
@@ -45,7 +45,8 @@ impl ApiToken {
 }
 
 impl Directory {
-    /// Stores a token, and removes those of the account that have expired. `Invalid` (name), `TooLarge` (too many).
+    /// Stores a token, and removes the account's expired tokens. `Invalid` if the name is not allowed;
+    /// `TooLarge` if the account has too many tokens.
     pub async fn put_api_token(&self, account: AccountId, token: &ApiToken) -> Result<()> {
         check_name(&token.name, "a token")?;
         let value = encode_bounded(token)?;
@@ -77,8 +78,8 @@ impl Directory {
         Ok(tokens)
     }
 
-    /// Returns a token, which may have expired. While the directory database is unavailable, it is read in the local
-    /// replica.
+    /// Returns a token, which may have expired. While the directory database is unavailable, it is read from
+    /// the local replica.
     pub async fn api_token(&self, account: AccountId, id: [u8; 16]) -> Result<Option<ApiToken>> {
         let value = self.uncached_source().value(&keys::api_token(account, id)).await?;
         value.map(|value| ApiToken::decode(&value)).transpose()

@@ -1,4 +1,5 @@
-//! Further passwords of an account, one for each program. They are random and long, so that a plain hash protects them.
+//! App passwords: additional passwords of an account, one for each program. They are long and random, so a
+//! fast hash is enough to protect them.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -17,8 +18,8 @@ use crate::{Error, Result, limits};
 /// A password of one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password. That of a restricted one is computed in another way, so that releases without
-    /// restrictions do not find it.
+    /// Hash of the password. A restricted password is hashed differently, so that older releases, which would
+    /// ignore the restrictions, do not find it.
     pub id: [u8; 16],
     /// Name that its owner has chosen, such as that of a phone.
     pub name: String,
@@ -26,7 +27,8 @@ pub struct AppPassword {
     pub created: Timestamp,
     /// When it was last used, to the hour; `None`: never.
     pub last_used: Option<Timestamp>,
-    /// Keys that verify it by SCRAM; none if it is older than these and was not used since.
+    /// Keys that verify it by SCRAM. `None` if the password was created before SCRAM keys were stored and has
+    /// not been used since.
     pub scram: Option<ScramKeys>,
     /// Where and how long it works.
     pub restrictions: Restrictions,
@@ -65,7 +67,8 @@ pub(super) struct AppPasswordRecord {
     protocols: Vec<String>,
     #[serde(default)]
     expires: Option<Timestamp>,
-    /// In place of `scram` if there are restrictions: releases without them would accept those keys everywhere.
+    /// Used instead of `scram` if the password has restrictions. Older releases ignore restrictions, and
+    /// would accept keys in `scram` everywhere.
     #[serde(default)]
     restricted_scram: Option<ScramKeys>,
     /// Whether the account's sessions were ended after the expiry.
@@ -113,7 +116,7 @@ impl From<AppPasswordRecord> for AppPassword {
     }
 }
 
-/// Fails unless the name of an app password or token can be shown.
+/// Fails unless the name of an app password or token is suitable for display.
 pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
     if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
         return Err(Error::Invalid(format!("{owner} needs a name without control characters").into()));
@@ -122,7 +125,8 @@ pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
 }
 
 impl Directory {
-    /// Stores a new password. `Invalid` (name), `TooLarge` if there are too many.
+    /// Stores a new app password. `Invalid` if the name is not allowed; `TooLarge` if the account has too
+    /// many.
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
         check_name(&password.name, "an app password")?;
         let value = encode_bounded(&AppPasswordRecord::from(password))?;
@@ -140,8 +144,8 @@ impl Directory {
         write.await
     }
 
-    /// Lists the account's app passwords, oldest first. While the directory database is unavailable, they are read in
-    /// the local replica.
+    /// Lists the account's app passwords, oldest first. While the directory database is unavailable, they are
+    /// read from the local replica.
     pub async fn app_passwords(&self, account: AccountId) -> Result<Vec<AppPassword>> {
         let range = keys::app_passwords(account);
         let stored = self.uncached_source().values(range, limits::APP_PASSWORDS).await?;
@@ -151,8 +155,8 @@ impl Directory {
         Ok(passwords)
     }
 
-    /// Returns the app password with that hash. While the directory database is unavailable, it is read in the local
-    /// replica.
+    /// Returns the app password with that hash. While the directory database is unavailable, it is read from
+    /// the local replica.
     pub async fn app_password(&self, account: AccountId, id: [u8; 16]) -> Result<Option<AppPassword>> {
         let value = self.uncached_source().value(&keys::app_password(account, id)).await?;
         value.map(|value| AppPasswordRecord::decode(&value).map(Into::into)).transpose()
@@ -189,7 +193,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Returns the key of the first wanted app password after that key, of any account.
+    /// Returns the key of the first app password after `after`, of any account, for which `is_wanted` holds.
     async fn next_app_password(
         &self,
         mut after: Option<Bytes>,
@@ -212,8 +216,8 @@ impl Directory {
         }
     }
 
-    /// Records that an app password was used, and its keys for SCRAM if it has none yet. Does nothing if it was deleted
-    /// meanwhile.
+    /// Records that an app password was used, and stores its SCRAM keys if it has none yet. Does nothing if
+    /// it was deleted meanwhile.
     pub async fn app_password_used(
         &self,
         account: AccountId,
@@ -234,8 +238,8 @@ impl Directory {
         write.await
     }
 
-    /// Deletes an app password. All open sessions of the account end, and programs with other passwords log in again.
-    /// `NotFound`.
+    /// Deletes an app password. All open sessions of the account end, and programs with other passwords log
+    /// in again. `NotFound` if there is no such password.
     pub async fn delete_app_password(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         self.change(async |tx| {
             let key = keys::app_password(account, id);
@@ -264,7 +268,7 @@ mod tests {
     use crate::kv::{Database, MemoryEngine};
     use crate::types::Secret;
 
-    /// The record of releases without restrictions.
+    /// The record as it is in releases that do not know restrictions.
     #[derive(Serialize, Deserialize)]
     struct OlderRecord {
         id: [u8; 16],

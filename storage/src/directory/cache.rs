@@ -62,7 +62,8 @@ impl CachedValue {
 pub(super) struct Cache {
     table: Table<CacheKey, CachedValue>,
     requests: CacheRequests,
-    /// Number of invalidations. A value that was read before one is not cached after it.
+    /// Number of invalidations so far. A value is not cached if an invalidation happened while it was being
+    /// read.
     generation: Arc<RwLock<u64>>,
     /// All changes made before this time have been applied. `None`: the database has not answered yet.
     current: Arc<RwLock<Option<Instant>>>,

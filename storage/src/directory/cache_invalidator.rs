@@ -23,7 +23,8 @@ pub(super) struct CacheInvalidator {
 }
 
 impl CacheInvalidator {
-    /// Starts after the change `seen`, the latest one when the empty `cache` was created.
+    /// Creates an invalidator that starts after the change `seen`. That must be the latest change at the time
+    /// when the empty `cache` was created.
     pub(super) fn new(
         database: Database,
         cache: Cache,

@@ -26,10 +26,11 @@ pub(super) enum CacheKey {
     Members(DomainId),
     /// The settings.
     Settings,
-    /// The active mail filter script of an account. Never written to the log: earlier releases could not read
-    /// it, so [`CacheKey::Account`] stands for it there.
+    /// The active mail filter script of an account. Earlier releases cannot decode this variant, so the log
+    /// contains [`CacheKey::Account`] instead.
     Script(AccountId),
-    /// The active mail filter scripts of a domain. Likewise, [`CacheKey::Domain`] stands for it in the log.
+    /// The active mail filter scripts of a domain. For the same reason, the log contains [`CacheKey::Domain`]
+    /// instead.
     DomainScripts(DomainId),
 }
 
@@ -83,7 +84,7 @@ pub(super) fn version_of(stamp: [u8; 10]) -> u64 {
     stamp[..8].iter().fold(0, |version, octet| version << 8 | u64::from(*octet))
 }
 
-/// Notifies subscribers of the change, unless they know a later one.
+/// Notifies subscribers of the change, unless this or a later change was already announced.
 pub(super) fn announce(version: &watch::Sender<u64>, stamp: [u8; 10]) {
     let new = version_of(stamp);
     version.send_if_modified(|known| {
@@ -112,7 +113,8 @@ pub(super) async fn trim(database: &Database, kept: Duration) -> Result<usize> {
     let Some(last) = last else { return Ok(0) };
     let range: KeyRange = keys::log_until(last);
     tx.clear_range(range);
-    // Read with a conflict: another node may have trimmed further, and the position must never decrease.
+    // This read adds a conflict range, because another node may have trimmed further, and the position must
+    // never decrease.
     if last > stamp(tx.get(&keys::trimmed_through()).await?) {
         tx.set(keys::trimmed_through(), last.to_vec());
     }

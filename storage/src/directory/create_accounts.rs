@@ -145,7 +145,7 @@ async fn find_free_addresses(
     Ok(places)
 }
 
-/// Returns the result for an account that could not be written. Fails if the error concerns the whole
+/// Returns the result for an account that could not be written. Fails instead if the error concerns the whole
 /// transaction.
 async fn refused(tx: &mut Transaction, account: &Account, error: Error) -> Result<Result<AccountCreation>> {
     let error = account_error(error)?;
@@ -165,7 +165,7 @@ async fn find_address(
     tx.get(&keys::address_of(domain, address)).await?.map(|value| AddressRecord::decode(&value)).transpose()
 }
 
-/// Returns the error if it concerns only one account, else fails with it.
+/// Returns `Ok(error)` if the error concerns only one account, and `Err(error)` otherwise.
 fn account_error(error: Error) -> Result<Error> {
     match error {
         Error::NotFound(_) | Error::Exists(_) | Error::Invalid(_) | Error::TooLarge(_) => Ok(error),

@@ -1,5 +1,6 @@
-//! Encrypts the private DKIM keys in the records of domains with the cluster key, so that a stolen copy of the store
-//! cannot sign mail. Earlier releases stored them in plaintext; [`Directory::encrypt_dkim_keys`] replaces those.
+//! Encrypts the private DKIM keys in the records of domains with the cluster key, so that a stolen copy of
+//! the store cannot sign mail. Earlier releases stored them in plaintext; [`Directory::encrypt_dkim_keys`]
+//! encrypts such keys.
 
 use bytes::Bytes;
 use zeroize::Zeroizing;
@@ -14,10 +15,12 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{DomainId, Secret, sealed};
 use crate::{Error, Result, limits};
 
-/// Begins an encrypted key. A key in plaintext begins with another octet (DER), or is random.
+/// Prefix of an encrypted key. A plaintext key cannot be mistaken for one: it is either DER, which starts
+/// with a different octet, or random.
 const MARK: &[u8; 8] = b"sternaD1";
 
-/// Authenticated with the ciphertext: a key cannot be moved to another domain.
+/// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
+/// moved to another one.
 fn context(id: DomainId) -> Vec<u8> {
     [&MARK[..], &id.0.to_be_bytes()].concat()
 }
@@ -70,7 +73,7 @@ impl Directory {
         self
     }
 
-    /// Encrypts the DKIM keys that are stored in plaintext, once all nodes can read them.
+    /// Encrypts the DKIM keys that are stored in plaintext, once all nodes can read encrypted keys.
     pub async fn encrypt_dkim_keys(&self) -> Result<()> {
         let mut after = None;
         loop {

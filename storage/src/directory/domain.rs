@@ -139,8 +139,8 @@ impl Directory {
             change_log::append(tx, touched).await
         })
         .await?;
-        // There may be more addresses than one transaction can delete. No lookup finds them any more, and
-        // none are added.
+        // There may be more addresses than one transaction can delete, so they are deleted afterwards. That
+        // is safe, since no lookup finds them any more and none can be added.
         let deleted = deleted.into_inner().expect("set by the transaction");
         if let Err(error) = self.clear_addresses(deleted).await {
             tracing::warn!(%error, domain = %name, "cannot delete addresses of a deleted domain, will retry");
@@ -148,7 +148,8 @@ impl Directory {
         Ok(())
     }
 
-    /// Checks the precondition of this handle, before a change of a domain that takes several transactions.
+    /// Checks this handle's precondition against the domain. Call it before a change that takes several
+    /// transactions.
     pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
         self.check_precondition_in(&mut self.shared.database.begin(), name).await
     }
@@ -311,7 +312,8 @@ fn check(domain: &Domain) -> Result<()> {
     if selectors.windows(2).any(|pair| pair[0] == pair[1]) {
         return Err(Error::Exists("DKIM key with that selector".into()));
     }
-    // A selector consists of sub-domain labels (RFC 6376 §3.1). Others could not be published in DNS.
+    // A selector consists of sub-domain labels (RFC 6376 §3.1). Any other selector could not be published in
+    // DNS.
     match selectors.iter().find(|selector| selector.parse::<DomainName>().is_err()) {
         Some(selector) => Err(Error::Invalid(format!("DKIM selector {selector:?}").into())),
         None => Ok(()),

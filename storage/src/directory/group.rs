@@ -1,5 +1,5 @@
-//! Groups: addresses with members, and with rules for writing to them and as them. A mailing list is a group
-//! with an envelope sender of its own.
+//! Groups: addresses with members, and with rules that say which senders may write to the group and which
+//! accounts may use its address as sender. A mailing list is a group with its own envelope sender.
 
 use serde::{Deserialize, Serialize};
 
@@ -30,9 +30,10 @@ pub struct AddressGroup {
     pub name: String,
     /// Whether it is a mailing list.
     pub is_list: bool,
-    /// They may change it, and get the reports on mail that did not reach members; at least one.
+    /// Its owners; at least one. They may change the group, and they receive the reports on mail that did not
+    /// reach members.
     pub owners: Vec<Address>,
-    /// Permitted authors. Its owners always may write to it.
+    /// Permitted authors. Its owners may always write to it.
     pub senders: GroupSenders,
     /// Further permitted authors.
     pub named_senders: Vec<Address>,
@@ -40,11 +41,12 @@ pub struct AddressGroup {
     pub send_as: SendAs,
     /// When it was created.
     pub created: Timestamp,
-    /// Number of members, with suspended ones.
+    /// Number of members, including suspended ones.
     pub members: u32,
 }
 
-/// Permitted authors of a group. Stored: only append variants, with a new data format.
+/// Permitted authors of a group. This enum is stored: only append variants, and introduce a new data format
+/// for them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupSenders {
@@ -59,7 +61,7 @@ pub enum GroupSenders {
     Named,
 }
 
-/// Accounts that may use a group's address as sender. Stored, as [`GroupSenders`].
+/// Accounts that may use a group's address as sender. Stored under the same rules as [`GroupSenders`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SendAs {
@@ -145,7 +147,7 @@ impl From<GroupRecord> for AddressGroup {
 }
 
 impl AddressGroup {
-    /// End of the local part that stands for a group's owners: `dev-owner@` for `dev@` (RFC 2142 §6).
+    /// Suffix of the local part that addresses a group's owners: `dev-owner@` for `dev@` (RFC 2142 §6).
     pub const OWNERS: &str = "-owner";
 
     /// Returns the address that leads to its owners; `None` if that would be too long.
@@ -177,8 +179,9 @@ pub(super) fn contains(list: &[Address], address: &Address) -> bool {
 }
 
 impl Directory {
-    /// Creates a group without members, to which anyone may write; to a mailing list only its members. `Exists` if the
-    /// address is in use, `Invalid` while a node runs a release that does not know groups.
+    /// Creates a group without members. Initially anyone may write to a plain group, and only members may
+    /// write to a mailing list. `Exists` if the address is in use; `Invalid` while a node runs a release that
+    /// does not know groups.
     pub async fn create_group(&self, new: NewGroup) -> Result<AddressGroup> {
         let id = self.new_id().await?;
         let domain = self.domain(new.address.domain()).await?;
@@ -226,7 +229,8 @@ impl Directory {
             let before = group_in(tx, &found).await?;
             let mut group = before.clone();
             update(&mut group);
-            // A retry after a commit with an unknown result finds its own change.
+            // A retry after a commit with an unknown result may find its own change, which has altered the
+            // revision. So the precondition is checked only if something is left to change.
             if group != before {
                 self.precondition.check("the group", &before)?;
             }
@@ -246,7 +250,8 @@ impl Directory {
         write.await
     }
 
-    /// Deletes a group with its members. That takes several transactions: a precondition is checked before the first.
+    /// Deletes a group with its members. This takes several transactions, and the precondition is checked
+    /// only before the first.
     pub async fn delete_group(&self, address: &Address) -> Result<()> {
         let group = self.existing_group(address).await?;
         self.precondition.check("the group", &group)?;
@@ -258,7 +263,7 @@ impl Directory {
         self.change(async |tx| {
             group_in(tx, &group).await?;
             tx.clear(keys::group(domain, id));
-            // Those that were added meanwhile.
+            // Clear the members that were added meanwhile.
             tx.clear_range(keys::group_members(domain, id, None));
             tx.clear_range(keys::group_tokens(domain, id));
             tx.clear(keys::address_of(domain, &group.address));
@@ -309,7 +314,7 @@ impl Directory {
 }
 
 impl Lookup<'_> {
-    /// Returns a group. It is not cached: a message to many members is worth a read.
+    /// Returns a group. Groups are not cached: one read costs little compared with a message to many members.
     pub(super) async fn group(&self, domain: DomainId, id: u64) -> Result<Option<AddressGroup>> {
         let value = self.directory.uncached_source().value(&keys::group(domain, id)).await?;
         value.map(|value| GroupRecord::decode(&value).map(Into::into)).transpose()
@@ -343,7 +348,7 @@ fn check(group: &AddressGroup) -> Result<()> {
     let is_label = local_part.split('.').all(|label| !label.is_empty());
     let fits = local_part.len() <= limits::LIST_NAME_OCTETS;
     if group.is_list && !(fits && is_label && local_part.bytes().all(is_plain)) {
-        // Its List-Id and return paths contain it.
+        // The name is restricted because it is part of the list's List-Id and return paths.
         let most = limits::LIST_NAME_OCTETS;
         let text = format!("the name of a mailing list has at most {most} letters, digits, and - _ .");
         return Err(Error::Invalid(text.into()));

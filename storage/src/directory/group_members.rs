@@ -1,4 +1,4 @@
-//! The members of groups, and tokens that stand for them in the mail of mailing lists.
+//! The members of groups, and tokens that identify them in the mail of mailing lists.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -18,11 +18,11 @@ pub struct GroupMember {
     pub address: Address,
     /// When it was added.
     pub added: Timestamp,
-    /// Days on which mail to it has failed for good.
+    /// Number of days on which mail to it has failed permanently.
     pub bounces: u32,
-    /// When that was last counted, by the store clock.
+    /// When a bounce was last counted, by the store clock.
     pub last_bounce: Option<Timestamp>,
-    /// Whether it gets no mail any more, since too much has failed.
+    /// Whether delivery to it is suspended because of too many bounces.
     pub is_suspended: bool,
 }
 
@@ -56,16 +56,16 @@ impl From<GroupMemberRecord> for GroupMember {
 /// Position in a list of members: the lookup key of the last one that was read.
 pub type MemberCursor = String;
 
-/// Stands for a member in links and return paths of a mailing list: 16 letters and digits in lower case. It cannot be
-/// guessed, and does not disclose the address.
+/// Identifies a member in links and return paths of a mailing list: 16 letters and digits in lower case. It
+/// cannot be guessed, and does not disclose the address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberToken(String);
 
 impl MemberToken {
     const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
-    /// Returns the token of a member. `secret` is that of [`Directory::mail_secret`]. Tokens are stored: the hash must
-    /// not change.
+    /// Returns the token of a member. `secret` comes from [`Directory::mail_secret`]. Tokens are stored, so
+    /// the way they are computed must not change.
     pub fn new(secret: &Secret<Vec<u8>>, group: &AddressGroup, member: &Address) -> Self {
         let key = blake3::derive_key("sterna member of a mailing list", secret.expose());
         let text = format!("{} {}", group.id, member.lookup_key());
@@ -74,7 +74,7 @@ impl MemberToken {
         Self(hash.as_bytes()[..16].iter().map(letter).collect())
     }
 
-    /// Reads a token that a program has returned. Some change its case.
+    /// Parses a token from a link or return path. Ignores case, since some mail programs change it.
     pub fn parse(text: &str) -> Option<Self> {
         let token = text.to_ascii_lowercase();
         let is_valid = token.len() == 16 && token.bytes().all(|octet| Self::LETTERS.contains(&octet));
@@ -92,7 +92,7 @@ impl MemberToken {
         Address::new(&local_part, list.address.domain().clone()).ok()
     }
 
-    /// Returns the address of the list and the token from such a path.
+    /// Extracts the address of the list and the token from a path that [`Self::return_path`] has built.
     pub fn of_return_path(path: &Address) -> Option<(Address, Self)> {
         let (owners, token) = path.local_part().split_once('+')?;
         let end = owners.len().checked_sub(AddressGroup::OWNERS.len())?;
@@ -103,8 +103,9 @@ impl MemberToken {
 }
 
 impl Directory {
-    /// Adds members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Those that are there already are unchanged, except
-    /// that suspended ones get mail again. Returns the number of new ones. `NotFound`, `TooLarge`.
+    /// Adds members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Existing members are unchanged, except
+    /// that suspended ones get mail again. Returns the number of new members. `NotFound` if there is no such
+    /// group; `TooLarge` if a limit is exceeded.
     pub async fn add_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
         check_batch(members)?;
         let group = self.existing_group(group).await?;
@@ -151,7 +152,8 @@ impl Directory {
         Ok(added.into_inner())
     }
 
-    /// Removes members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Returns the number of those that were there.
+    /// Removes members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Returns how many of the addresses
+    /// were members.
     pub async fn remove_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
         check_batch(members)?;
         let (group, secret) = (self.existing_group(group).await?, self.mail_secret().await?);
@@ -177,7 +179,8 @@ impl Directory {
         Ok(removed.into_inner())
     }
 
-    /// Gives a member another address, also in a full group. If that is a member already, only the old one is removed.
+    /// Changes a member's address, even if the group is full. If the new address is already a member, only
+    /// removes the old one.
     pub(super) async fn replace_group_member(
         &self,
         group: &AddressGroup,
@@ -221,14 +224,14 @@ impl Directory {
         .await
     }
 
-    /// Returns whether the address is a member. While the directory database is unavailable, this is as in the local
-    /// replica.
+    /// Returns whether the address is a member. While the directory database is unavailable, the answer comes
+    /// from the local replica.
     pub async fn is_group_member(&self, group: &AddressGroup, address: &Address) -> Result<bool> {
         let key = keys::group_member(group.domain, group.id, &address.lookup_key());
         Ok(self.uncached_source().value(&key).await?.is_some())
     }
 
-    /// Returns the member that a token stands for; `None` if it has left the group.
+    /// Returns the member that a token identifies; `None` if it has left the group.
     pub async fn group_member_by_token(
         &self,
         group: &AddressGroup,
@@ -243,8 +246,8 @@ impl Directory {
         member.map(Some).ok_or_else(|| Error::Corrupt("member of a group".into()))
     }
 
-    /// Records that mail to a member has failed for good, at most once a day. Suspends the member after
-    /// [`limits::LIST_BOUNCE_DAYS`] of these days, and returns whether it did so.
+    /// Records that mail to a member has failed permanently. Counts at most one bounce a day. Suspends the
+    /// member after bounces on [`limits::LIST_BOUNCE_DAYS`] days, and returns whether it did so.
     pub async fn record_member_bounce(&self, group: &AddressGroup, member: &Address) -> Result<bool> {
         const DAY: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
         let key = keys::group_member(group.domain, group.id, &member.lookup_key());

@@ -53,7 +53,7 @@ fn reader(key: &[u8], kind: u8) -> Result<KeyReader<'_>> {
     }
 }
 
-/// Returns the keys that start with `prefix`, only those after `after` if given.
+/// Returns the keys that start with `prefix`. If `after` is given, the range starts after it.
 fn rest_of(prefix: Bytes, after: Option<Bytes>) -> KeyRange {
     let whole = KeyRange::prefix(&prefix);
     match after {
@@ -115,7 +115,8 @@ pub(super) fn accounts(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(ACCOUNT).finish(), after.map(account))
 }
 
-/// Returns the local part in the form in which it is compared: ignoring case, as all mail systems in use do.
+/// Returns the local part in the form in which it is compared: case-folded, since mail systems ignore case in
+/// practice.
 pub(super) fn folded(local_part: &str) -> String {
     local_part.to_lowercase()
 }
@@ -192,7 +193,7 @@ pub(super) fn active_script(account: AccountId) -> Bytes {
     writer(ACTIVE_SCRIPT).u64(account.0).finish()
 }
 
-/// The name of the script that runs before or after those of the domain's accounts.
+/// The name of the script that runs before or after the scripts of the domain's accounts.
 pub(super) fn active_domain_script(domain: DomainId, stage: ScriptStage) -> Bytes {
     let stage = match stage {
         ScriptStage::Before => 0,
@@ -201,7 +202,7 @@ pub(super) fn active_domain_script(domain: DomainId, stage: ScriptStage) -> Byte
     writer(ACTIVE_DOMAIN_SCRIPT).u64(domain.0).u8(stage).finish()
 }
 
-/// The secret of marks in mail.
+/// The secret for tokens in outgoing mail; see `Directory::mail_secret`.
 pub(super) fn mail_secret() -> Bytes {
     writer(MAIL_SECRET).finish()
 }
@@ -226,7 +227,7 @@ pub(super) fn web_sessions(account: AccountId) -> KeyRange {
     rest_of(writer(WEB_SESSION).u64(account.0).finish(), None)
 }
 
-/// A password of one program, by its hash.
+/// An app password, by its hash.
 pub(super) fn app_password(account: AccountId, id: [u8; 16]) -> Bytes {
     writer(APP_PASSWORD).u64(account.0).fixed(&id).finish()
 }
@@ -266,7 +267,8 @@ pub(super) fn held(account: AccountId) -> Bytes {
     writer(HELD).u64(account.0).finish()
 }
 
-/// An address that an account had before a rename. The value is empty once no group has it any more.
+/// An address that an account had before a rename. The value becomes empty once the address has been replaced
+/// in all groups.
 pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
     writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
 }

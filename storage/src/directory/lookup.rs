@@ -44,7 +44,7 @@ impl Directory {
         lookup.reject_stale_absence(lookup.account(id).await?)
     }
 
-    /// Returns the account of an open session, or none if its domain is disabled. The result may be stale.
+    /// Returns the account of an open session, or `None` if its domain is disabled. The result may be stale.
     /// `Unavailable` if the database has been unavailable for longer than
     /// `DirectoryConfig::stale_login_limit`.
     pub async fn account_of_enabled_domain(&self, id: AccountId) -> Result<MaybeStale<Option<Arc<Account>>>> {
@@ -90,7 +90,8 @@ impl Directory {
         self.lookup().settings().await
     }
 
-    /// Returns where to read what is not cached: the local replica while the database is unavailable.
+    /// Returns the source for reads that bypass the cache: the database, or the local replica while the
+    /// database is unavailable.
     pub(super) fn uncached_source(&self) -> ReadSource {
         let shared = &self.shared;
         let copy = if shared.cache.is_cut_off() { shared.database.local_replica() } else { None };
@@ -110,7 +111,8 @@ impl Lookup<'_> {
         !self.used_replica.load(Ordering::Relaxed)
     }
 
-    /// Returns the result. `Unavailable` if nothing was found, but the local replica was read.
+    /// Returns `found`. Fails with `Unavailable` instead if it is `None` and the local replica was read,
+    /// since the replica may be out of date.
     pub(super) fn reject_stale_absence<T>(&self, found: Option<T>) -> Result<Option<T>> {
         if found.is_none() && !self.is_current() { Err(cut_off()) } else { Ok(found) }
     }

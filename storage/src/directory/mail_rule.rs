@@ -1,4 +1,5 @@
-//! A domain's rules for incoming mail. Commands, the API and stored records all have a rule as one line of text:
+//! A domain's rules for incoming mail. Commands, the API and stored records all represent a rule as one line
+//! of text:
 //!
 //! ```text
 //! rule    = action SP ( "sender" 1*( SP ( address / domain ) )
@@ -19,7 +20,8 @@ use crate::types::{Address, DomainName};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct MailRule {
-    /// What happens to mail that matches. `Accept` only with a test of the sender: nothing confirms other content.
+    /// What happens to mail that matches. `Accept` is allowed only with a test of the sender, because other
+    /// content cannot be authenticated.
     pub action: RuleAction,
     /// Which mail matches.
     pub test: RuleTest,
@@ -28,7 +30,7 @@ pub struct MailRule {
 /// What happens to mail that matches a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RuleAction {
-    /// It is no junk, whatever its score.
+    /// It is not junk, whatever its score.
     Accept,
     /// It is junk.
     Junk,
@@ -62,7 +64,7 @@ pub enum SenderPattern {
 }
 
 impl RuleTest {
-    /// Returns its word in the text of a rule.
+    /// Returns the action's keyword in the text of a rule.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Sender(_) => "sender",
@@ -81,7 +83,8 @@ impl FromStr for MailRule {
             return Err(too_long());
         }
         let rule = parse(text).map_err(|reason| format!("invalid rule {text:?}: {reason}"))?;
-        // Domain names are stored in ASCII, which may be longer.
+        // The length is checked again, because domain names are stored in their ASCII form, which may be
+        // longer.
         if rule.to_string().len() > MAIL_RULE_OCTETS { Err(too_long()) } else { Ok(rule) }
     }
 }
@@ -117,7 +120,7 @@ fn parse(text: &str) -> Result<MailRule, String> {
 
 fn sender(word: &str) -> Result<SenderPattern, String> {
     let pattern = match word.contains('@') {
-        // It would be taken literally, and match nothing.
+        // Wildcards and commas are refused: they would be taken literally and match nothing.
         _ if word.contains(['*', ',']) => None,
         true => word.parse().ok().map(SenderPattern::Address),
         false => word.parse().ok().map(SenderPattern::Domain),

@@ -6,8 +6,8 @@
 //! - lookups of single records, in the database or the local replica
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients at other
 //!   servers
-//! - encrypted DKIM keys, mail filter scripts, and the secret of marks in mail
-//! - roles of administrators, logins in browsers, second factors, and passwords of programs
+//! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
+//! - roles of administrators, logins in browsers, second factors, and app passwords
 //! - resolution of addresses
 
 mod account;

@@ -1,5 +1,5 @@
-//! Public types of the directory. Those with secrets cannot be serialized: a secret leaves them only through
-//! [`Secret::expose`].
+//! Public types of the directory. Types that contain secrets cannot be serialized, so a secret can only be
+//! read with [`Secret::expose`].
 
 use super::mail_rule::MailRule;
 use crate::types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
@@ -53,48 +53,49 @@ pub struct DomainRelay {
     pub any_recipient: bool,
 }
 
-/// What a domain's published TLS policy requires. Stored, as [`FailureAction`].
+/// What a domain's published TLS policy requires. Stored under the same rules as [`FailureAction`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum StsMode {
-    /// Others report failures, and still send the mail.
+    /// Sending servers report TLS failures, but still deliver the mail.
     Testing,
-    /// Others send mail only by TLS, to hosts with a valid certificate.
+    /// Sending servers deliver only over TLS, to hosts with a valid certificate.
     Enforce,
 }
 
-/// How a domain judges incoming mail. `None`: as the server's settings say.
+/// How a domain judges incoming mail. For a field that is `None`, the server's setting applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DomainPolicy {
     /// For mail that fails DMARC, if the author's domain asks to quarantine or reject it.
     pub dmarc_fail: Option<FailureAction>,
-    /// For mail that claims to be from a domain of this system, and that nothing confirms.
+    /// For mail that claims to be from a domain of this system but is not authenticated.
     pub own_domain_unauthenticated: Option<FailureAction>,
     /// Score from which mail is junk, in tenths.
     pub junk_score_tenths: Option<u32>,
-    /// For mail from clients that a block list has.
+    /// For mail from clients that are on a block list.
     pub listed_clients: Option<ListedAction>,
 }
 
-/// What happens to mail that fails a check. Stored: only append variants, with a new field for older releases.
+/// What happens to mail that fails a check. This enum is stored: only append variants, and store them in a
+/// new field, so that older releases can still read the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FailureAction {
-    /// It is delivered, unless other facts speak against it too.
+    /// It is delivered, unless other checks fail too.
     Accept,
     /// It is delivered to Junk.
     Junk,
-    /// It is refused if a second fact speaks against it, otherwise delivered to Junk.
+    /// It is refused if a second check also fails, and otherwise delivered to Junk.
     Refuse,
 }
 
-/// What a block list with the client's address means. Stored, as [`FailureAction`].
+/// What happens if the client's address is on a block list. Stored under the same rules as [`FailureAction`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ListedAction {
-    /// Nothing.
+    /// The listing is ignored.
     Ignore,
-    /// It adds the score of the list.
+    /// The list's score is added to the message's score.
     Score,
     /// The message is refused.
     Refuse,
@@ -157,10 +158,11 @@ pub struct ScramVerifier {
     pub keys: Secret<[u8; 64]>,
 }
 
-/// Such keys of one password, encrypted with the cluster key.
+/// The [`ScramVerifier`] of one password, encrypted with the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ScramKeys {
-    /// Short hash of what is stored of the password otherwise: the keys end with it, whatever replaces it.
+    /// Short hash of the password's stored hash. It ties the keys to that password, so they become invalid
+    /// however the password is replaced.
     pub(super) password: [u8; 16],
     pub(super) sealed: Vec<u8>,
 }
@@ -192,15 +194,17 @@ pub struct Account {
     pub created: Timestamp,
     /// A second password, which an administrator has created.
     pub temporary_password: Option<TemporaryPassword>,
-    /// Maximum recipients at other systems within a day; `None` for the configured one.
+    /// Maximum number of external recipients within a day; `None`: the configured limit applies.
     pub recipients_per_day: Option<u32>,
-    /// Ascends when all open sessions must end, although the password stays.
+    /// Incremented to end all open sessions without changing the password.
     pub session_epoch: u32,
-    /// Whether it is a shared mailbox: that of a team, with rights for its members. It has no password.
+    /// Whether it is a shared mailbox, which belongs to a team and grants rights to the team's members. It
+    /// has no password.
     pub shared: bool,
-    /// Whether its logins in browsers need a code too, and mail programs an app password.
+    /// Whether logins in browsers also need a code. Mail programs then need an app password.
     pub second_factor: bool,
-    /// Keys that verify its passwords by SCRAM; none for those that were set as a hash and not used since.
+    /// Keys that verify its passwords by SCRAM. A password that was set as a hash has no keys until it is
+    /// first used.
     pub scram: Vec<ScramKeys>,
 }
 
@@ -305,9 +309,9 @@ pub enum ScriptStage {
 /// The active scripts of a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DomainScripts {
-    /// The one that runs before those of its accounts.
+    /// The script that runs before the scripts of the domain's accounts.
     pub before: Option<FilterScript>,
-    /// The one that runs after them.
+    /// The script that runs after the scripts of the domain's accounts.
     pub after: Option<FilterScript>,
 }
 
@@ -327,8 +331,9 @@ pub struct FilterScriptEntry {
     pub name: String,
     /// Length of its text in octets.
     pub octets: usize,
-    /// Whether it filters the account's mail, or that of the domain before the scripts of accounts.
+    /// Whether it is an account's active script, or the domain's script that runs before the scripts of
+    /// accounts.
     pub is_active: bool,
-    /// Whether it filters the domain's mail after the scripts of accounts.
+    /// Whether it is the domain's script that runs after the scripts of accounts.
     pub is_active_after: bool,
 }

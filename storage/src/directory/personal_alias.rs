@@ -1,5 +1,6 @@
-//! Personal aliases: those that an account creates for itself, and that may expire. Each is an ordinary alias with a record
-//! of its owner beside it, so that resolving an address reads nothing more, and earlier releases deliver its mail too.
+//! Personal aliases: aliases that an account creates for itself, and that may expire. Each is stored as an
+//! ordinary alias plus a separate record of its owner. Resolving the address therefore needs no extra read,
+//! and earlier releases deliver its mail too.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -31,9 +32,9 @@ pub(super) struct PersonalAliasRecord {
     address: Address,
     /// Address of the owner when the alias was created.
     target: Address,
-    /// By the wall clock, for display.
+    /// When the alias expires, by the wall clock; for display.
     expires: Option<Timestamp>,
-    /// The same by the store clock.
+    /// When the alias expires, by the store clock.
     due: Option<Timestamp>,
 }
 
@@ -66,7 +67,8 @@ impl PersonalAliasRecord {
         self.index_keys().chain([self.key()]).for_each(|key| tx.clear(key));
     }
 
-    /// Returns whether the alias is as it was created. An earlier release changes or deletes it without this record.
+    /// Returns whether the alias is still as it was created. An earlier release may have changed or deleted
+    /// the alias without updating this record.
     async fn is_current(&self, tx: &mut Transaction) -> Result<bool> {
         let stored = tx.get(&keys::address_of(self.domain, &self.address)).await?;
         let stored = stored.map(|value| AddressRecord::decode(&value)).transpose()?;
@@ -75,8 +77,9 @@ impl PersonalAliasRecord {
 }
 
 impl Directory {
-    /// Creates an alias that leads to an account. The caller chooses an address at which no other account expects mail.
-    /// `Denied` if the domain allows none, `TooLarge` if the account has as many as it allows, `Exists`.
+    /// Creates an alias that leads to an account. The caller chooses an address at which no other account
+    /// expects mail. `Denied` if the domain allows no personal aliases; `TooLarge` if the account has reached
+    /// the domain's limit; `Exists` if the address is in use.
     pub async fn create_personal_alias(&self, owner: AccountId, alias: &PersonalAlias) -> Result<()> {
         let missing = || Error::NotFound(format!("account {owner}").into());
         self.change(async |tx| {
@@ -111,7 +114,8 @@ impl Directory {
         owned(&mut self.shared.database.begin(), owner).await
     }
 
-    /// Returns for each of these aliases of a domain its personal form, if it has one.
+    /// Returns, for each of these aliases of a domain, its [`PersonalAlias`], or `None` if it is an ordinary
+    /// alias.
     pub async fn as_personal(
         &self,
         domain: DomainId,
@@ -193,7 +197,7 @@ async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<Cac
     Ok(Some(CacheKey::Address(record.domain, keys::folded(record.address.local_part()))))
 }
 
-/// Removes owner and expiry from an address that gets another use.
+/// Removes the record of owner and expiry when the address of a personal alias is put to another use.
 pub(super) async fn disown(tx: &mut Transaction, domain: DomainId, address: &Address) -> Result<()> {
     if let Some(record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await? {
         record.clear(tx);

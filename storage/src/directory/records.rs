@@ -51,14 +51,14 @@ pub(super) struct DomainRecord {
     /// Host, port, and whether every address is a recipient.
     #[serde(default)]
     relay: Option<(String, u16, bool)>,
-    /// From [`DataFormat::SECOND_FACTOR`] on, as that of accounts.
+    /// Set only from [`DataFormat::SECOND_FACTOR`] on, like the second factor of accounts.
     #[serde(default)]
     needs_second_factor: bool,
     #[serde(default)]
     trash_days: Option<u32>,
     #[serde(default)]
     journal: Option<Address>,
-    /// As text, so that a rule of a later release does not make the record unreadable.
+    /// Stored as text, so that a rule of a later release does not make the record unreadable.
     #[serde(default)]
     rules: Vec<String>,
     #[serde(default)]

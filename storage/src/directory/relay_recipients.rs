@@ -29,8 +29,8 @@ impl Directory {
         self.change_relay_recipients(domain, addresses, Change::Add).await
     }
 
-    /// Removes recipients, like [`Self::add_relay_recipients`]. Accounts and aliases stay. Returns the number of
-    /// removed ones.
+    /// Removes recipients, like [`Self::add_relay_recipients`]. Accounts and aliases are not removed. Returns
+    /// the number of removed ones.
     pub async fn delete_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
         self.change_relay_recipients(domain, addresses, Change::Remove).await
     }
@@ -90,7 +90,7 @@ impl Directory {
     }
 }
 
-/// Error for data that not every node could read yet.
+/// Returns the error for a write in a data format that some nodes cannot read yet.
 pub(super) fn not_yet() -> Error {
     Error::Invalid("domains can relay their mail once all nodes run this release".into())
 }

@@ -21,13 +21,13 @@ use crate::kv::{RangeOptions, Transaction};
 use crate::types::{AccountId, Address};
 use crate::{Error, Result, limits};
 
-/// Value of [`keys::former_address`] while groups may still have the address.
+/// Value of [`keys::former_address`] while groups may still contain the old address.
 const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
-    /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new address is
-    /// in use, except as an alias of this account alone; `Invalid` if it is in another domain. After an interruption the
-    /// same call does the rest.
+    /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new
+    /// address is in use, except as an alias of this account alone; `Invalid` if it is in another domain.
+    /// After an interruption, repeating the call completes the rename.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {
@@ -46,7 +46,7 @@ impl Directory {
         if old.lookup_key() == new.lookup_key() {
             return Ok(account);
         }
-        // Without this key the alias is an ordinary one.
+        // If this key is missing, the old address is an ordinary alias and not the result of a rename.
         let (former, database) = (keys::former_address(account.id, &old), &self.shared.database);
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {
@@ -68,7 +68,7 @@ impl Directory {
             let mut account: Account = AccountRecord::decode(&value)?.into();
             self.precondition.check("the account", &account)?;
             let domain = account.domain;
-            // Its bodies are encrypted with the key of the domain.
+            // The account cannot change its domain, because its bodies are encrypted with the domain's key.
             if domain_in(tx, new.domain()).await? != domain {
                 return Err(Error::Invalid("the new address must be in the same domain".into()));
             }

@@ -27,8 +27,9 @@ pub enum Resolution {
     Deliver {
         /// Accounts of this directory, each once, in the order in which they were found.
         accounts: Vec<Arc<Account>>,
-        /// External addresses, each once. The address itself, if its domain relays mail to another server. Also those
-        /// of `groups`: the queue sends the message to their members.
+        /// Addresses to which the queue sends the message, each once: external addresses, the resolved
+        /// address itself if its domain relays mail to another server, and the addresses of `groups`, which
+        /// the queue expands to their members.
         forwards: Vec<Address>,
         /// Groups among `forwards`.
         groups: Vec<Arc<AddressGroup>>,
@@ -37,17 +38,17 @@ pub enum Resolution {
     },
 }
 
-/// Where an address sends its mail on to other systems.
+/// The forwards of an address to other systems.
 #[derive(Debug, Clone, Default)]
 pub struct ExternalForwards {
-    /// The addresses there. Not groups, and not recipients in domains that relay their mail.
+    /// The external addresses. Groups and recipients in relay domains are not included.
     pub addresses: Vec<Address>,
     /// Accounts that forward to them without keeping a copy.
     pub accounts: Vec<Arc<Account>>,
 }
 
-/// Separates a local part from a detail that its owner can choose freely: `ann+lists@` is `ann@` unless it
-/// exists itself (RFC 5233 §1).
+/// Separates a local part from a detail that its owner can choose freely (RFC 5233 §1). `ann+lists@` resolves
+/// to `ann@`, unless an address `ann+lists@` exists.
 const DETAIL_SEPARATOR: char = '+';
 
 /// An address in an expansion: a case-folded local part in a domain of the directory, or an external address.
@@ -64,7 +65,7 @@ enum ExpansionStep {
     Account(Arc<Account>),
     Alias(Arc<AddressRecord>),
     Group(Arc<AddressGroup>),
-    /// The address for reports of a group: that of its owners.
+    /// The owners' address of a group, which receives its reports.
     Owners(Arc<AddressGroup>),
     /// `postmaster` or `abuse` without an account or alias of its own. The given address receives its mail.
     Role(Address),
@@ -108,8 +109,9 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Whether the account may use the address as sender: its own address, also with a detail or in an alias
-    /// domain, or an alias that leads to it. A catch-all and the forwards of other accounts do not count.
+    /// Returns whether the account may use the address as sender. Allowed are its own address (also with a
+    /// detail or in an alias domain) and an alias that leads to it. A catch-all and the forwards of other
+    /// accounts do not count.
     pub async fn may_send_as(&self, account: AccountId, address: &Address) -> Result<bool> {
         let lookup = self.lookup();
         let found = lookup.delivers_to(account, address).await?.then_some(());
@@ -118,7 +120,8 @@ impl Directory {
 }
 
 impl Lookup<'_> {
-    /// Only the final result must be current: during the expansion, most lookups find nothing anyway.
+    /// Fails if the address is unknown only according to the local replica. Just the final result is checked,
+    /// because most lookups during an expansion find nothing anyway.
     fn judge(&self, found: Resolution) -> Result<Resolution> {
         match found {
             Resolution::Unknown if !self.is_current() => Err(cut_off()),
@@ -218,7 +221,7 @@ impl Lookup<'_> {
         {
             return Ok(ExpansionStep::Owners(group));
         }
-        // The other server has the role addresses too (RFC 5321 §4.5.1).
+        // The other server must accept the role addresses too (RFC 5321 §4.5.1).
         let is_role = is_role(local_part);
         if let Some(relay) = &domain.relay
             && (relay.any_recipient || (is_role && domain.contact.is_none()))
@@ -231,7 +234,7 @@ impl Lookup<'_> {
         Ok(domain.catch_all.clone().map_or(ExpansionStep::Nothing, ExpansionStep::CatchAll))
     }
 
-    /// Finds an account or alias, also by an address with a detail.
+    /// Finds an account or alias. The local part may include a detail.
     async fn find_local(&self, domain: &Arc<Domain>, local_part: &str) -> Result<Option<ExpansionStep>> {
         match (self.find_exact(domain, local_part).await?, local_part.split_once(DETAIL_SEPARATOR)) {
             (None, Some((base, _))) => self.find_exact(domain, base).await,
@@ -271,8 +274,8 @@ impl Lookup<'_> {
         Err(nobody(domain.name.as_str()))
     }
 
-    /// Returns whether mail to the address arrives anywhere. Role addresses and catch-alls do not count: they may lead
-    /// back to it.
+    /// Returns whether mail to the address arrives anywhere. Role addresses and catch-alls do not count: they
+    /// may lead back to this address.
     async fn leads_somewhere(&self, address: &Address) -> Result<bool> {
         let (mut seen, mut work) = (HashSet::new(), vec![self.place(address).await?]);
         while let Some(place) = work.pop() {
@@ -372,7 +375,7 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// Adds the address at the domain's other server, which gets the local part as the sender wrote it.
+    /// Adds a recipient on the domain's other server. The local part is passed on as the sender wrote it.
     fn relay(&mut self, place: &ExpansionNode, domain: &Domain, depth: usize) -> Result<()> {
         let ExpansionNode::Here(_, local_part) = place else { return Ok(()) };
         let local_part = if depth == 0 { self.address.local_part() } else { local_part };
@@ -407,14 +410,14 @@ impl ExpansionResult {
         }
     }
 
-    /// An account that only forwards keeps its mail if no forward reaches a recipient (loops, deleted
-    /// addresses).
+    /// Completes the expansion. An account that only forwards keeps its mail if no forward reaches a
+    /// recipient (because of loops or deleted addresses).
     fn finish(mut self) -> Resolution {
         let forward_only = std::mem::take(&mut self.forward_only);
         let forwarders: HashSet<_> = forward_only.iter().map(|(place, _)| place).collect();
         for (place, account) in &forward_only {
             let is_elsewhere = |next: &ExpansionNode| matches!(next, ExpansionNode::Elsewhere(_));
-            // Of several accounts on the way, the last one forwards to the other system.
+            // In a chain of forwarding accounts, only the last one counts as forwarding to the other system.
             let is_passed = |next: &ExpansionNode| {
                 next == place || !(self.reached.contains(next) || forwarders.contains(next))
             };
@@ -431,7 +434,8 @@ impl ExpansionResult {
         Resolution::Deliver { accounts, forwards, groups, external }
     }
 
-    /// Returns whether mail gets from `place` to a goal, through addresses for which `is_passed` holds.
+    /// Returns whether mail from `place` reaches a goal address, passing only through addresses for which
+    /// `is_passed` holds.
     fn leads_to(
         &self,
         place: &ExpansionNode,

@@ -1,5 +1,6 @@
-//! Revisions of accounts, domains, aliases, groups and settings, for changes that must not overwrite those of others. A
-//! revision is a hash of the object, so all nodes compute the same one and nothing more is stored.
+//! Revisions of accounts, domains, aliases, groups and settings, for changes that must not overwrite
+//! concurrent changes. A revision is a hash of the object, so all nodes compute the same one and nothing more
+//! is stored.
 
 use std::sync::Arc;
 
@@ -53,7 +54,7 @@ impl Revised for Settings {
     }
 }
 
-/// The revisions of which an object must have one before it is changed; by default any.
+/// The revisions that an object may have for a change to proceed. By default, any revision is accepted.
 #[derive(Debug, Clone, Default)]
 pub struct Precondition(Option<Arc<[String]>>);
 
@@ -67,7 +68,7 @@ impl Precondition {
         self.0.is_some()
     }
 
-    /// `Changed` if the object has another revision. `what` names it.
+    /// Fails with `Changed` if the object's revision is not accepted. `what` names the object in the error.
     pub(super) fn check(&self, what: &'static str, object: &impl Revised) -> Result<()> {
         match &self.0 {
             Some(accepted) if !accepted.contains(&object.revision()) => Err(Error::Changed(what.into())),

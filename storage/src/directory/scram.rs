@@ -10,7 +10,7 @@ use crate::kv::record::Record;
 use crate::types::{AccountId, Address, Secret, sealed};
 use crate::{Result, limits};
 
-/// Begins the context with which the keys are encrypted.
+/// Prefix of the associated data with which the keys are encrypted.
 const MARK: &[u8; 8] = b"sternaC1";
 
 #[derive(Serialize, Deserialize)]
@@ -70,8 +70,8 @@ impl Directory {
         Some(first_half(blake3::keyed_hash(&key, canonical.as_bytes())))
     }
 
-    /// Encrypts the keys of a password. `stored_hash` is what the directory stores of it otherwise. `None` without a
-    /// cluster key.
+    /// Encrypts the SCRAM keys of a password. `stored_hash` is the password's hash as the directory stores
+    /// it. `None` without a cluster key.
     pub fn seal_scram_keys(
         &self,
         address: &Address,
@@ -88,7 +88,7 @@ impl Directory {
         Some(ScramKeys { password: short_hash(stored_hash), sealed })
     }
 
-    /// Decrypts the keys of a password. `None` if they are those of another installation or address.
+    /// Decrypts the keys of a password. `None` if they belong to another installation or address.
     pub fn open_scram_keys(&self, address: &Address, keys: &ScramKeys) -> Option<ScramVerifier> {
         let opened = sealed::open(self.shared.cluster_key.get()?, &context(address), &keys.sealed)?;
         let record = ScramRecord::decode(opened.expose()).ok()?;
@@ -98,8 +98,8 @@ impl Directory {
         Some(ScramVerifier { iterations: record.iterations, keys: Secret::new(keys) })
     }
 
-    /// Returns whether every password that opens a session has usable keys. `known` is the account in which the last
-    /// check found none: it is checked first, which spares the others.
+    /// Returns whether every password that opens a session has usable keys. `known` is the account that
+    /// lacked keys in the last check. It is checked first, which usually avoids scanning all accounts.
     pub async fn has_all_scram_keys(&self, known: &mut Option<AccountId>) -> Result<bool> {
         if let Some(id) = *known
             && self.account(id).await?.is_some_and(|account| !self.has_scram_keys(&account))

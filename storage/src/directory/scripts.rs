@@ -1,5 +1,5 @@
-//! Mail filter scripts of accounts and domains: several may be stored. One of an account may be active, and two of a
-//! domain. Their content is opaque to this package.
+//! Mail filter scripts of accounts and domains. Each may store several scripts. An account can have one
+//! active script, and a domain two. Their content is opaque to this package.
 
 use std::sync::Arc;
 
@@ -36,8 +36,8 @@ impl Record for ActiveScriptRecord {
 }
 
 impl Directory {
-    /// Returns the script that filters the account's mail. While the directory database is unavailable, this
-    /// is the one in the local replica, which may be out of date.
+    /// Returns the script that filters the account's mail. While the directory database is unavailable, the
+    /// script is read from the local replica, which may be out of date.
     pub async fn active_script(&self, account: AccountId) -> Result<Option<Arc<FilterScript>>> {
         let read = async |source: ReadSource| {
             let active = read_active(&source, keys::active_script(account), account.into()).await?;
@@ -49,7 +49,8 @@ impl Directory {
         }
     }
 
-    /// Returns the scripts that filter the mail of all accounts of a domain, from the same sources.
+    /// Returns the scripts that filter the mail of all accounts of a domain. Falls back to the local replica
+    /// like [`Self::active_script`].
     pub async fn domain_scripts(&self, domain: DomainId) -> Result<Arc<DomainScripts>> {
         let read = async |source: ReadSource| {
             let active =
@@ -87,8 +88,8 @@ impl Directory {
         scripts.iter().map(entry).collect()
     }
 
-    /// Stores a script, replacing one with the same name. `Invalid` (name), `TooLarge` (text, or too many
-    /// scripts).
+    /// Stores a script, replacing one with the same name. `Invalid` if the name is not allowed; `TooLarge` if
+    /// the text is too long or there are too many scripts.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
         check_name(&script.name)?;
         let (owner, record) = (owner.into(), encode_bounded(&ScriptRecord { text: script.text.clone() })?);
@@ -107,12 +108,14 @@ impl Directory {
         .await
     }
 
-    /// Makes a script the active one; with `None`, no script is active. `NotFound`.
+    /// Makes a script the active one; with `None`, no script is active. `NotFound` if there is no such
+    /// script.
     pub async fn activate_script(&self, account: AccountId, name: Option<&str>) -> Result<()> {
         self.activate(account.into(), keys::active_script(account), name).await
     }
 
-    /// Chooses the script of a domain that runs before or after those of its accounts; `None` for none. `NotFound`.
+    /// Chooses the script of a domain that runs before or after the scripts of its accounts; with `None`, no
+    /// script runs at that stage. `NotFound` if there is no such script.
     pub async fn activate_domain_script(
         &self,
         domain: DomainId,
@@ -138,7 +141,7 @@ impl Directory {
         .await
     }
 
-    /// Deletes a script. `NotFound`; `Invalid` if it is active.
+    /// Deletes a script. `NotFound` if there is no such script; `Invalid` if it is active.
     pub async fn delete_script(&self, owner: impl Into<ScriptOwner>, name: &str) -> Result<()> {
         let owner = owner.into();
         self.change(async |tx| {
@@ -155,7 +158,8 @@ impl Directory {
         .await
     }
 
-    /// Renames a script of an account; an active one stays active. `NotFound`, `Exists`, `Invalid` (name).
+    /// Renames a script of an account; an active one stays active. `NotFound` if there is no script `from`;
+    /// `Exists` if there is a script `to`; `Invalid` if the new name is not allowed.
     pub async fn rename_script(&self, account: AccountId, from: &str, to: &str) -> Result<()> {
         check_name(to)?;
         let owner = ScriptOwner::Account(account);
@@ -175,7 +179,7 @@ impl Directory {
     }
 }
 
-/// Returns the cache key that stands for the scripts in the change log.
+/// Returns the cache key that represents the scripts in the change log.
 fn touched(owner: ScriptOwner) -> CacheKey {
     match owner {
         ScriptOwner::Account(account) => CacheKey::Account(account),
@@ -199,7 +203,8 @@ async fn read_active(
     Ok(Some(FilterScript { name, text: ScriptRecord::decode(&value)?.text }))
 }
 
-/// Returns the names of the active script and, for a domain, of the one that runs after those of accounts.
+/// Returns the name of the active script and, for a domain, also the name of the script that runs after the
+/// scripts of accounts.
 async fn active_in(tx: &mut Transaction, owner: ScriptOwner) -> Result<[Option<String>; 2]> {
     let keys = match owner {
         ScriptOwner::Account(account) => [Some(keys::active_script(account)), None],

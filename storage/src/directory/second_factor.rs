@@ -1,5 +1,5 @@
-//! Second factors of accounts: the secret of a person's authenticator app, and recovery codes. What a code means is up to
-//! the caller.
+//! Second factors of accounts: the secret of a person's authenticator app, and recovery codes. The caller
+//! computes and compares the codes.
 
 use std::time::Duration;
 
@@ -14,17 +14,17 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{AccountId, OperationId, Secret, Timestamp, sealed};
 use crate::{Error, Result, limits};
 
-/// Begins an encrypted secret.
+/// Prefix of an encrypted secret.
 const MARK: &[u8; 8] = b"sternaT1";
 
 /// The second factor of an account.
 #[derive(Debug, Clone)]
 pub struct SecondFactor {
-    /// Key of the codes, which the authenticator app has too.
+    /// Key from which the codes are computed; shared with the authenticator app.
     pub secret: Secret<Vec<u8>>,
-    /// Whether a code has shown that the app has it. Until then it is not asked for.
+    /// Whether a valid code has proved that the app has the secret. Until then, logins do not ask for a code.
     pub is_confirmed: bool,
-    /// Number of the last code that was used. It and earlier ones are refused.
+    /// Time step of the last code that was used. Codes of this step and earlier ones are refused.
     pub last_step: u64,
     /// Hashes of the recovery codes that are left.
     pub recovery_codes: Vec<[u8; 16]>,
@@ -32,10 +32,10 @@ pub struct SecondFactor {
     pub created: Timestamp,
 }
 
-/// What a code turned out to be.
+/// What a submitted code has matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CodeMatch {
-    /// The code with this number.
+    /// The app's code for this time step.
     Step(u64),
     /// The recovery code with this hash.
     Recovery([u8; 16]),
@@ -48,7 +48,7 @@ pub enum CodeResult {
     Accepted,
     /// It was wrong, or used before.
     Wrong,
-    /// Too many were wrong; it was not looked at.
+    /// Too many codes were wrong, so this one was not checked.
     Locked,
 }
 
@@ -68,7 +68,8 @@ impl Record for SecondFactorRecord {
     const VERSION: u8 = 1;
 }
 
-/// Authenticated with the ciphertext: a secret cannot be moved to another account.
+/// Returns the associated data for the encryption. It binds a secret to its account, so that the secret
+/// cannot be moved to another one.
 fn context(account: AccountId) -> Vec<u8> {
     [&MARK[..], &account.0.to_be_bytes()].concat()
 }
@@ -137,8 +138,8 @@ impl Directory {
         write.await
     }
 
-    /// Turns the second factor on, with these recovery codes. `step` is the number of the code that has confirmed it.
-    /// Ends all open sessions of mail programs.
+    /// Turns the second factor on, with these recovery codes. `step` is the time step of the code that has
+    /// confirmed it. Ends all open sessions of mail programs.
     pub async fn confirm_second_factor(
         &self,
         account: AccountId,
@@ -215,7 +216,7 @@ async fn account_in(tx: &mut Transaction, account: AccountId) -> Result<AccountR
     }
 }
 
-/// Records at the account whether mail programs need passwords of their own, and ends their sessions.
+/// Records in the account whether mail programs need app passwords, and ends their sessions.
 async fn set_flag(tx: &mut Transaction, account: AccountId, is_on: bool) -> Result<Vec<CacheKey>> {
     let mut record = account_in(tx, account).await?;
     record.set_second_factor(is_on);

@@ -1,4 +1,5 @@
-//! A secret that all nodes share, for marks in mail that come back to this installation.
+//! A secret that all nodes share. It is the key of tokens that this installation puts into outgoing mail and
+//! verifies when they come back, for example in return paths.
 
 use super::keys;
 use super::store::Directory;

@@ -73,7 +73,7 @@ impl Directory {
     }
 
     /// Like [`Directory::open_with`], without waiting for the database: until it answers, lookups read the
-    /// local replica. `Unavailable` without a readable one.
+    /// local replica. `Unavailable` if there is no readable replica.
     pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
         let replica = database.local_replica();
         let replica = replica.ok_or_else(|| Error::Unavailable("a local replica of the directory".into()))?;
@@ -82,7 +82,8 @@ impl Directory {
         Ok(Self::start(database, config, cache, seen))
     }
 
-    /// Starts the background task, with an empty cache from when `seen` was the latest change.
+    /// Starts the background task. `cache` is empty, and `seen` was the latest change when the cache was
+    /// created.
     fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
         let (version, bells) = (watch::Sender::new(0), AccountNotifier::new());
         let stop = CancellationToken::new();
@@ -106,30 +107,32 @@ impl Directory {
         }
     }
 
-    /// Returns a handle that updates, renames or deletes an account, domain, alias, group or the settings only if that
-    /// object meets the precondition, and fails with `Changed` otherwise. The transaction of the change compares them.
+    /// Returns a handle that updates, renames or deletes an account, domain, alias, group or the settings
+    /// only if that object meets the precondition, and fails with `Changed` otherwise. The precondition is
+    /// checked in the transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }
 
-    /// Returns the version of the latest change in the local replica; `None` without a readable one.
+    /// Returns the version of the latest change in the local replica; `None` if there is no readable replica.
     pub async fn replica_version(&self) -> Option<u64> {
         let stamp = self.shared.database.local_replica()?.get(&keys::latest()).await.ok()?;
         Some(change_log::version_of(change_log::stamp(stamp)))
     }
 
-    /// Returns how long ago this node had applied all changes; [`Duration::MAX`] if the database has not
-    /// answered yet.
+    /// Returns how long ago this node was last known to have applied all changes; [`Duration::MAX`] if the
+    /// database has not answered yet.
     pub fn age(&self) -> Duration {
         self.shared.cache.age()
     }
 
-    /// Notifies of the version of the latest change that this node has applied.
+    /// Subscribes to the version of the latest change that this node has applied.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.shared.version.subscribe()
     }
 
-    /// Notifies when the account may have changed, and rarely for changes of other accounts.
+    /// Subscribes to changes of the account. Occasionally the receiver is also notified of a change of
+    /// another account.
     pub fn subscribe_to(&self, account: AccountId) -> watch::Receiver<()> {
         self.shared.bells.subscribe(account)
     }
@@ -211,7 +214,8 @@ impl Directory {
         let mut rest = range;
         let mut last = None;
         loop {
-            // The range may consist mostly of others, and a transaction may not last long.
+            // `read` may skip most of the range, and transactions have a time limit, so each batch gets its
+            // own transaction.
             let mut tx = self.shared.database.begin();
             let most = Some(limits::DIRECTORY_PAGE_ITEMS);
             let options = RangeOptions { limit: most, snapshot: true, ..RangeOptions::default() };

@@ -18,7 +18,8 @@ use crate::{Error, Result, limits};
 /// A login in a browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebSession {
-    /// Hash of the secret that the browser sends, so that a copy of the database opens no session.
+    /// Hash of the secret that the browser sends. Only the hash is stored, so that a copy of the database
+    /// cannot be used to open a session.
     pub id: [u8; 16],
     /// When the account logged in, by the wall clock.
     pub created: Timestamp,
@@ -28,7 +29,7 @@ pub struct WebSession {
     pub password_mark: [u8; 16],
     /// IP address of the login; `None` if an earlier release has stored it.
     pub source: Option<IpAddr>,
-    /// What the browser calls itself.
+    /// The browser's description of itself.
     pub client: String,
 }
 
@@ -56,7 +57,7 @@ impl From<WebSessionRecord> for WebSession {
 }
 
 impl Directory {
-    /// Stores a login. Removes those of the account that have expired, and the oldest if there are too many.
+    /// Stores a login. Removes the account's expired logins, and the oldest if there are too many.
     pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
         let WebSession { id, created, expires, password_mark, source, client } = session.clone();
         let value =
@@ -79,8 +80,8 @@ impl Directory {
         write.await
     }
 
-    /// Returns a login, which may have expired. While the directory database is unavailable, it is read in the
-    /// local replica.
+    /// Returns a login, which may have expired. While the directory database is unavailable, it is read from
+    /// the local replica.
     pub async fn web_session(&self, account: AccountId, id: [u8; 16]) -> Result<Option<WebSession>> {
         let value = self.uncached_source().value(&keys::web_session(account, id)).await?;
         value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
@@ -97,7 +98,8 @@ impl Directory {
         Ok(sessions)
     }
 
-    /// Ends the open sessions of all mail programs, and all logins in browsers except `kept`. `NotFound`.
+    /// Ends the open sessions of all mail programs, and all logins in browsers except `kept`. `NotFound` if
+    /// there is no such account.
     pub async fn end_sessions(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
         let kept = kept.map(|id| keys::web_session(account, id));
         self.change(async |tx| {

@@ -21,7 +21,7 @@ pub(crate) fn assert_round_trip(octets: &Bytes, again: impl Fn(&Bytes) -> Result
     Ok(())
 }
 
-/// Does the same for a [`Record`].
+/// Like [`assert_round_trip`], for a [`Record`].
 pub(crate) fn record<R: Record>(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(R::decode(octets)?.encode()))
 }

@@ -22,8 +22,8 @@ impl CommitActivity {
         Self { opened: Instant::now(), answered: AtomicU64::new(0), succeeded: AtomicU64::new(0) }
     }
 
-    /// Records the outcome of a commit. A full disk is an answer. A conflict is none, because it is found
-    /// before anything is written.
+    /// Records the outcome of a commit. A refusal because the disk is full counts as an answer. A conflict
+    /// does not, because it is detected before anything is written.
     pub(super) fn record(&self, outcome: &Result<Committed>) {
         let now = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
         if matches!(outcome, Ok(_) | Err(Error::DiskFull(_))) {

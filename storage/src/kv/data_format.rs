@@ -29,19 +29,19 @@ impl DataFormat {
     pub const SECOND_FACTOR: Self = Self(4);
     /// Domains can have mail filter scripts.
     pub const DOMAIN_SCRIPTS: Self = Self(4);
-    /// Queued mail can require TLS for the rest of its way.
+    /// Queued mail can require TLS on all further hops.
     pub const SENDER_TLS: Self = Self(4);
     /// Accounts can have a legal hold, which stops the purge of their expunged messages.
     pub const LEGAL_HOLD: Self = Self(5);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LEGAL_HOLD;
 
-    /// Returns the octet by which a node states this format beside other data.
+    /// Encodes this format as one octet, which a node appends to other data to state its format.
     pub(crate) fn octet(self) -> u8 {
         self.0
     }
 
-    /// Returns the format that a node has stated by this octet, if there is one.
+    /// Decodes the octet with which a node has stated its format. Without an octet, returns the first format.
     pub(crate) fn stated(octet: Option<&u8>) -> Self {
         octet.copied().map_or(Self::FIRST, Self)
     }
@@ -58,12 +58,13 @@ impl Default for DataFormat {
 #[derive(Debug, Clone)]
 pub struct CommonFormat(Arc<Lowest>);
 
-/// Lowest formats that nodes have stated. A node can be missing in either group.
+/// The lowest formats that nodes have stated, from two sources. Both are needed, since a node can be missing
+/// from either.
 #[derive(Debug)]
 struct Lowest {
-    /// Of the nodes in the node list, including stopped ones.
+    /// Lowest format of the nodes in the node list, including stopped ones.
     listed: AtomicU8,
-    /// Of the running processes, by their heartbeats.
+    /// Lowest format of the running processes, according to their heartbeats.
     running: AtomicU8,
 }
 
@@ -79,7 +80,8 @@ impl CommonFormat {
         Self::new(DataFormat::FIRST, DataFormat::FIRST)
     }
 
-    /// The same without a node list, as with FoundationDB: only running nodes count.
+    /// Like [`Self::of_cluster`], for a database without a node list, as with FoundationDB. Only running
+    /// nodes count.
     pub fn without_node_list() -> Self {
         Self::new(DataFormat::CURRENT, DataFormat::FIRST)
     }

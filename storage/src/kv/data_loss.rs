@@ -1,12 +1,12 @@
-//! Counts data losses. After one, ids that were already assigned may be missing from the store, so each id
-//! allocator skips ahead once before it assigns the next one (`docs/decisions/0015`). The allocators decide
-//! which ids, and how far.
+//! Counts data losses. After a loss, ids that were already assigned may be missing from the store, so each id
+//! allocator skips ahead once before it assigns the next one (`docs/decisions/0015`). Each allocator decides
+//! which of its ids to skip, and how many.
 //! | key | value |
 //! | --- | --- |
 //! | `l` | number of data losses |
 //! | `l allocator` | the losses that it has handled, and its progress with the current one |
 //!
-//! The mail store and the queue record beside these what they had at each loss (`l u`, `l q`).
+//! In the same subspace, the mail store and the queue record what they contained at each loss (`l u`, `l q`).
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -50,7 +50,7 @@ pub async fn record_data_loss(database: &Database) -> Result<()> {
 /// Progress of one allocator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SkipProgress {
-    // Last loss that it has handled or, if `next` is set, is handling.
+    // Number of the last loss that the allocator has handled or, if `next` is set, is handling.
     losses: u64,
     next: Option<Vec<u8>>,
 }
@@ -97,7 +97,8 @@ impl PendingSkip {
         self.losses
     }
 
-    /// Saves the progress, in the transaction that made it. `next`: where to continue; `None` if finished.
+    /// Saves the progress, in the same transaction as the work. `next` is where to continue, or `None` if the
+    /// work is finished.
     pub(crate) fn save_progress(self, tx: &mut Transaction, next: Option<Vec<u8>>) {
         tx.set(self.key, SkipProgress { losses: self.losses, next }.encode());
     }

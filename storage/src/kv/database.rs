@@ -164,8 +164,8 @@ impl Database {
         self.run_once_with_retention(operation, limits::OPERATION_RETENTION, body)
     }
 
-    /// Like [`Database::run_once`], with another retention of the result. It must be longer than anything
-    /// retries.
+    /// Like [`Database::run_once`], but keeps the result for the given time, which must be longer than any
+    /// caller keeps retrying.
     pub fn run_once_with_retention<'a, T, F>(
         &'a self,
         operation: OperationId,
@@ -225,7 +225,7 @@ impl Database {
     /// like any other.
     pub async fn probe_commit(&self) -> Result<()> {
         let mut transaction = self.begin();
-        // No transaction reads this key, so that the probe conflicts with none.
+        // No transaction reads this key, so the probe causes no conflicts.
         let unused = KeyWriter::new(subspace::CLOCK).u8(0).finish();
         transaction.add_write_conflict(KeyRange::key(&unused));
         transaction.commit().await.map(drop)
@@ -242,7 +242,7 @@ impl Database {
     }
 }
 
-/// Clears the first keys of the range. Returns where the rest begins, if there may be one.
+/// Clears the first keys of the range. Returns the key at which to continue, if more keys may remain.
 async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<Option<Bytes>> {
     let limit = limits::RANGE_CHUNK_PAIRS;
     let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };

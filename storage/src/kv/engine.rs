@@ -142,16 +142,16 @@ impl ChunkLimit {
     }
 }
 
-/// All pairs of a store at one version, in key order. Reading them blocks, and may take any time.
+/// All pairs of a store at one version, in key order. Reading them blocks, and has no time limit.
 pub type PairScan = Box<dyn Iterator<Item = Result<(Bytes, Bytes)>> + Send>;
 
 /// Completes once the key may have changed since the watch's version. Only a hint: callers must read the key
 /// again. Dropping it cancels the watch.
 pub type Watch = futures::future::BoxFuture<'static, Result<()>>;
 
-/// Read-only local replica of a store: a state that the store had at some moment, possibly long ago, but
-/// never older than what was read here before. Transactions cannot use it, because commits based on stale
-/// reads would be wrong.
+/// Read-only local replica of a store. It shows a state that the store had at some moment. That state may be
+/// very old, but is never older than a state read from this replica before. Transactions cannot use the
+/// replica, because commits based on stale reads would be wrong.
 #[async_trait]
 pub trait LocalReplica: Send + Sync {
     /// Returns the value of a key. `Unavailable` or `Closed` if the replica may not be read any more.
@@ -193,7 +193,8 @@ pub trait Engine: Send + Sync + 'static {
     }
 
     /// Scans all pairs at a version that includes every commit acknowledged before this call. `None` if this
-    /// engine or node keeps no version for that long: then only transactions can read.
+    /// engine or node cannot keep a version for the duration of a scan; the caller must then read in
+    /// transactions.
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         Ok(None)
     }

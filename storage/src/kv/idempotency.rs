@@ -70,8 +70,8 @@ pub(super) fn expired_ranges(now: Timestamp) -> impl Iterator<Item = KeyRange> {
         .map(move |number| KeyRange::new(shard(number).finish(), shard(number).u32(slot(now)).finish()))
 }
 
-/// Deletes one batch of expired results. Returns the last index key, `None` at the end, and the number
-/// deleted.
+/// Deletes one batch of expired results. Returns the last index key (`None` at the end of the range) and the
+/// number of deleted results.
 pub(super) async fn delete_expired_batch(
     tx: &mut Transaction,
     due: &KeyRange,

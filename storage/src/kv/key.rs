@@ -78,10 +78,10 @@ pub mod subspace {
     pub const SEARCH: u8 = b'x';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Index of the access control lists, by the users that they name; mailboxes of others that a user has
-    /// unsubscribed.
+    /// Index of the access control lists by the users that they name. Also the mailboxes of other accounts
+    /// from which a user has unsubscribed.
     pub const GRANT: u8 = b'h';
-    /// Lease of the node that makes backups, and the result of the last ones.
+    /// Lease of the node that makes backups, and the result of the last backups.
     pub const BACKUP: u8 = b'k';
     /// Reports of other mail systems about this system's domains.
     pub const REPORT: u8 = b'e';

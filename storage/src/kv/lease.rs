@@ -1,8 +1,8 @@
-//! Lease that elects one node for background work of the whole cluster. Two nodes may hold it for a moment, so
-//! each step of the work must check its conditions again in the transaction that decides.
+//! Lease that elects one node for background work of the whole cluster. Two nodes may hold it for a moment,
+//! so each step of the work must check its conditions again in the transaction that makes its change.
 //!
-//! During an upgrade, a node of the newer release takes the lease at once: garbage collection of an older one
-//! may delete earlier what backups still need.
+//! During an upgrade, a node of the newer release takes the lease at once, because an older release's garbage
+//! collection may delete objects that backups still need.
 
 use std::time::Duration;
 
@@ -67,8 +67,9 @@ impl Lease {
         run.await
     }
 
-    /// Acquires or renews the lease, and returns `None`. If another node of this release holds it, changes
-    /// nothing and returns its value, unless that is `taken`: the value of an expired lease.
+    /// Acquires or renews the lease, and returns `None`. If another node of this or a newer release holds it,
+    /// changes nothing and returns the lease's value. `taken` is a value that is known to have expired: a
+    /// lease with that value is taken over.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)
@@ -78,7 +79,8 @@ impl Lease {
         {
             return Ok(Some(value));
         }
-        // The holder, a number that differs each time, and the holder's data format.
+        // The value consists of the holder, a number that differs with each renewal, and the holder's data
+        // format.
         let mut value = self.holder.to_vec();
         value.extend_from_slice(&rand::random::<u64>().to_be_bytes());
         value.push(DataFormat::CURRENT.octet());

@@ -1,5 +1,5 @@
-//! Detects that another node has stopped: the value that it keeps changing in the store stays the same. Uses
-//! only the observer's monotonic clock.
+//! Detects that another node has stopped. A running node keeps changing a value in the store, so a value that
+//! stays the same shows that it has stopped. Uses only the observer's monotonic clock.
 
 use std::time::Duration;
 
@@ -31,9 +31,9 @@ impl<T: PartialEq> LastSeen<T> {
         changed
     }
 
-    /// Returns how long the value is unchanged if a read that began at `before_read` still finds it. A value is
-    /// read at an unknown moment between two readings of the clock, so only the shortest possible time counts:
-    /// from after the first read to before the last one.
+    /// Returns how long the value has been unchanged, given that a read that began at `before_read` still
+    /// found it. The exact moment of a read is unknown, so this is the shortest possible time: from the end
+    /// of the first read to the start of the last one.
     pub(crate) fn unchanged_for(&self, before_read: Instant) -> Duration {
         before_read.saturating_duration_since(self.since)
     }

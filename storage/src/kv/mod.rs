@@ -7,7 +7,8 @@
 //! skipped after a data loss), [`idempotency`] (results stored under operation ids), [`data_format`] (which
 //! forms of stored data all nodes read), [`database`] with `retry` (runs transaction closures) and
 //! `commit_activity` (whether commits work), [`lease`] (elects a node for background work), then the engines;
-//! `replica_database` and `replica_observer` (a node's own replica, read like a database and followed).
+//! `replica_database` and `replica_observer` (read a node's own replica like a database, and observe its
+//! changes).
 
 pub mod key;
 pub mod range;

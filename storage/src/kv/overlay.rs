@@ -93,7 +93,7 @@ impl Overlay {
         self.cleared.insert(begin, end);
     }
 
-    /// Returns the effect on this key, cleared ranges aside.
+    /// Returns the effect on this key, ignoring cleared ranges.
     pub(super) fn entry(&self, key: &[u8]) -> Option<&Entry> {
         self.entries.get(key)
     }
@@ -147,7 +147,7 @@ impl Overlay {
     }
 }
 
-/// Whether no key can be within the bounds. `BTreeMap::range` panics on some of these.
+/// Whether no key can be within the bounds. `BTreeMap::range` panics on some such bounds.
 fn is_void(begin: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
     match (begin, end) {
         (Bound::Included(begin), Bound::Excluded(end)) => begin >= end,

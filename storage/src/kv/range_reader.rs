@@ -28,7 +28,8 @@ pub struct RangeReader<'t> {
     // Last key processed, returned or not.
     last_key: Option<Bytes>,
     ended: bool,
-    // Part of the range not fetched yet; then the fetched pairs, in reverse order.
+    // `unfetched` is the part of the range not fetched yet. `chunk` holds the fetched pairs, in reverse
+    // order.
     unfetched: Option<KeyRange>,
     chunk: Vec<(Bytes, Bytes)>,
 }
@@ -103,7 +104,8 @@ impl<'t> RangeReader<'t> {
 
     /// Fetches the next chunk of the range that this transaction has not cleared.
     async fn fetch(&mut self) -> Result<()> {
-        // Kept until the chunk is here: after an error or a cancelled call, the next one continues.
+        // `unfetched` stays unchanged until the chunk has arrived, so that the next call can continue after
+        // an error or a cancellation.
         let Some(unread) = self.unfetched.clone() else { return Ok(()) };
         let reverse = self.options.reverse;
         let Some(part) = self.transaction.overlay.uncleared(&unread, reverse) else {

@@ -3,8 +3,9 @@
 use postcard::{Deserializer as Postcard, Error, Result};
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, SeqAccess, Visitor};
 
-/// Decodes a struct. Fields that the input ends before get their `#[serde(default)]`; without one they are an
-/// error. Octets after the last known field are ignored: a later version wrote them.
+/// Decodes a struct. If the input ends early, the missing fields get their `#[serde(default)]`; a missing
+/// field without a default is an error. Octets after the last known field are ignored: a later version wrote
+/// them.
 pub(super) fn read<T: DeserializeOwned>(input: &[u8]) -> Result<T> {
     T::deserialize(Fields { input, left: 0 })
 }
@@ -29,7 +30,7 @@ impl<'de> SeqAccess<'de> for Fields<'de> {
     }
 }
 
-/// Everything but a struct is read as postcard does.
+/// Everything except a struct is passed on to postcard's deserializer.
 macro_rules! as_postcard {
     ($($method:ident($($name:ident: $kind:ty),*);)*) => {
         $(fn $method<V: Visitor<'de>>(self, $($name: $kind,)* visitor: V) -> Result<V::Value> {
@@ -139,7 +140,7 @@ mod tests {
         let later =
             Extended { name: "ann".into(), size: 300, region: Some("north".into()), seen: vec![1, 2] };
         let whole = later.encode();
-        // Only an end between two fields can be the end of an older record.
+        // A truncated record is valid only if it ends between two fields, where an older record would end.
         let readable: Vec<_> =
             (1..whole.len()).filter(|length| Extended::decode(&whole[..*length]).is_ok()).collect();
         let region = released().encode().len();

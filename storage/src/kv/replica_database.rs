@@ -11,10 +11,12 @@ use super::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, LocalRe
 use super::range::KeyRange;
 use crate::{Error, Result};
 
-/// Read-only engine over a replica. Each read sees its latest state, so those of a transaction may differ.
+/// Read-only engine over a replica. Each read sees the replica's latest state, so two reads in one
+/// transaction may see different states.
 struct ReplicaEngine(Arc<dyn LocalReplica>);
 
-/// Returns a read-only database with the content of this replica. The reads of a transaction are not of one version.
+/// Returns a read-only database with the content of this replica. The reads of a transaction may see
+/// different versions.
 pub fn read_replica(replica: Arc<dyn LocalReplica>) -> Database {
     Database::new(Arc::new(ReplicaEngine(replica)))
 }

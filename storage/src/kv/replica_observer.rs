@@ -1,4 +1,4 @@
-//! Follows what this node's member of a replicated group applies.
+//! Observes the writes that this node's member of a replicated group applies.
 
 use super::lsm::write_batch::WriteBatch;
 

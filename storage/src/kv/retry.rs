@@ -24,7 +24,8 @@ impl RetryPolicy {
         Self { repeatable: true, ..Self::default() }
     }
 
-    /// Backs off and returns if the closure should run again; fails with the error for the caller otherwise.
+    /// Returns `Ok` after a backoff if the closure should run again. Otherwise returns the error for the
+    /// caller.
     pub(super) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         self.runs += 1;
         if self.repeatable && matches!(error, Error::CommitUnknown) {
@@ -38,9 +39,10 @@ impl RetryPolicy {
                     format!("transaction still conflicts after {} runs", self.runs).into(),
                 ));
             }
-            // This run got far enough to see that no earlier one was committed.
+            // A permanent error means that this run got far enough to see that no earlier run was committed.
             Some(_) if !error.is_temporary() => return Err(error),
-            // A temporary error would claim that nothing was changed, which is not known.
+            // Returning the temporary error would imply that nothing was changed, but an earlier run may have
+            // been committed.
             Some(since)
                 if matches!(error, Error::Closed) || since.elapsed() >= limits::COMMIT_UNKNOWN_TIMEOUT =>
             {

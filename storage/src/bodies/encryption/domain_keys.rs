@@ -85,8 +85,9 @@ impl DomainKeys {
         Ok(key)
     }
 
-    /// Copies the wrapped key to the object store, once per domain and process. Must precede the domain's
-    /// first body there, which could not be recovered from the bucket without it.
+    /// Copies the wrapped key to the object store, once per domain and process. Must be called before the
+    /// domain's first body is written there, because bodies cannot be recovered from the bucket without the
+    /// key.
     pub(in crate::bodies) async fn back_up(&self, objects: &ObjectClient, domain: DomainId) -> Result<()> {
         if self.copied.lock().contains(&domain) {
             return Ok(());
@@ -140,7 +141,8 @@ pub(in crate::bodies) fn decode_copy(mut octets: &[u8]) -> Result<(DomainId, Wra
     Ok((domain, WrappedDomainKey(crate::bodies::records::body::take(&mut octets)?)))
 }
 
-/// Domain id of the key that reveals a wrong cluster key. No domain has this id.
+/// Domain id of the check value, a wrapped key that is stored only to detect a wrong cluster key. No domain
+/// has this id.
 const NO_DOMAIN: DomainId = DomainId(u64::MAX);
 
 async fn check(db: &Database, cluster: &ClusterKey) -> Result<()> {

@@ -107,8 +107,8 @@ fn compress(plain: &[u8], out: &mut Vec<u8>) -> bool {
     }
 }
 
-/// Decrypts and decompresses a frame that has `plain_octets` of plaintext. Never allocates more for the
-/// result, whatever the frame claims.
+/// Decrypts and decompresses a frame that has `plain_octets` of plaintext. Never allocates more than that for
+/// the result, even if the frame declares a larger size.
 pub(in crate::bodies) fn open(
     key: &BodyKey,
     frame: FrameNumber,

@@ -1,5 +1,6 @@
-//! Garbage collection: runs all of its steps, and deletes bodies without references. Each step checks in the
-//! transaction that decides that nothing still needs the object (invariant I5, docs/architecture.md).
+//! Garbage collection: runs all of its steps, and deletes bodies without references. Each step decides on a
+//! deletion in the same transaction in which it checks that nothing needs the object (invariant I5,
+//! docs/architecture.md).
 
 use std::time::Duration;
 
@@ -27,8 +28,8 @@ impl BodyStore {
         let unreferenced = self.collect_candidates(&mut collected).await;
         let rewritten = self.collect_segments(&mut memory, &mut collected).await;
         // Runs even if the steps before failed: a full disk or object store accepts no writes until something
-        // is deleted. The clock is read from memory, since syncing it may need a write; that time may be
-        // late, but never early.
+        // is deleted. The clock is read from memory, since syncing it may need a write; that reading may lag
+        // behind, but is never ahead.
         let now = self.inner.db.clock().await?.now();
         let mut pass = DeletionPass::new(now, &mut collected);
         let settled = self.settle_objects(&mut memory, &mut pass).await;
@@ -76,8 +77,8 @@ impl BodyStore {
 /// Deletes the body if it has no reference; returns whether it did. Then removes it from the candidates,
 /// unless its record is `Corrupt`. Its object is kept for `delay`.
 async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) -> Result<bool> {
-    // With a conflict range: a reference that is added or dropped meanwhile makes the transaction start
-    // again.
+    // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
+    // meanwhile.
     let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
     let is_held = tx.range(keys::references(id), one).next().await?.is_some();
     let value = if is_held { None } else { tx.get(&keys::body(id)).await? };

@@ -1,4 +1,4 @@
-//! Deletes objects from the object store, and stops when it refuses.
+//! Deletes objects from the object store, and stops after several consecutive failures.
 
 use bytes::Bytes;
 
@@ -9,7 +9,7 @@ use crate::bodies::records::keys;
 use crate::bodies::store::BodyStore;
 use crate::types::Timestamp;
 
-/// After this many consecutive failures, the other deletions wait for the next run.
+/// After this many consecutive failures, the remaining deletions wait for the next run.
 const REFUSED_IN_A_ROW: usize = 3;
 
 /// The deletions of one garbage collection run.
@@ -27,16 +27,16 @@ impl<'a> DeletionPass<'a> {
         Self { now, collected, refused: 0 }
     }
 
-    /// Returns whether several consecutive deletions have failed, so that the next one would only wait for the
-    /// same timeout.
+    /// Returns whether several consecutive deletions have failed. The next one would then most likely only
+    /// run into the same timeout.
     pub(super) fn is_refused(&self) -> bool {
         self.refused >= REFUSED_IN_A_ROW
     }
 }
 
 impl BodyStore {
-    /// Aborts an unfinished multipart upload of the object, and deletes the object. Returns `false` without a request
-    /// after too many failures in this pass.
+    /// Aborts an unfinished multipart upload of the object, and deletes the object. After too many failures
+    /// in this pass, sends no request and returns `false`.
     pub(super) async fn delete(&self, name: ObjectName, pass: &mut DeletionPass<'_>) -> Result<bool> {
         if pass.is_refused() {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! Garbage collection of pending objects: deletes those of uploads that were never committed.
+//! Garbage collection of pending objects: deletes the objects of uploads that were never committed.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -43,15 +43,16 @@ impl BodyStore {
                 });
                 tidied.extend(last.map(|last| (name, last)));
             }
-            // Last, because a full disk accepts no write until objects are deleted.
+            // This step comes last because it writes, and a full disk accepts no write until objects are
+            // deleted.
             self.index_unreferenced(&pending, pass.now).await?;
         }
         memory.tidied = tidied;
         Ok(())
     }
 
-    /// Processes one pending object. `last` is when it was last deleted. Returns the new value, as long as it
-    /// must be remembered.
+    /// Processes one pending object. `last` is when the object was last deleted. Returns the value of `last`
+    /// for the next run, or `None` if it need not be remembered.
     async fn process_pending(
         &self,
         (name, upload): (ObjectName, PendingObject),
@@ -66,7 +67,7 @@ impl BodyStore {
             PendingObject::Abandoned(until)
                 if last.is_none_or(|last| last.elapsed() >= REDELETE_INTERVAL) =>
             {
-                // Needs no object store, so it comes first.
+                // This step comes first because it works even while the object store is unavailable.
                 self.inner.db.run(async |tx| delete_uncommitted(tx, name).await).await?;
                 if self.delete(name, pass).await? {
                     if pass.now < until {
@@ -110,8 +111,9 @@ fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject
     read.inspect_err(told).ok()
 }
 
-/// Abandons an upload that has expired. If a segment already has records, only the last step of packing was
-/// missing: then only the upload's record is removed.
+/// Abandons an upload that has expired, and returns whether it did. If the object is a segment that already
+/// has its record, packing was interrupted just before its last step, and only the upload's record is
+/// removed.
 async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     if !is_uploading(tx, name).await? {
         return Ok(false);

@@ -20,7 +20,7 @@ use crate::{Error, Result};
 
 /// What to do with a segment.
 enum SegmentLiveness {
-    /// Nothing: enough of it is live, or it is gone or still being packed.
+    /// Leave it alone: enough of it is live, or it is gone or still being packed.
     Nothing,
     /// Nothing was live, and it is now scheduled for deletion.
     Doomed,
@@ -60,7 +60,8 @@ impl BodyStore {
                         known.insert(segment, waste);
                     }
                     SegmentLiveness::Doomed => collected.pending_deletion += 1,
-                    // Skipped: each run would read the bodies again, but could not write them.
+                    // Repacking is skipped while the object store is unavailable: each run would read the
+                    // bodies again, but could not write them.
                     SegmentLiveness::Sparse(_) if self.inner.objects.is_away() => {}
                     SegmentLiveness::Sparse(bodies) => {
                         sparse.push(segment);
@@ -71,7 +72,7 @@ impl BodyStore {
                 }
             }
         }
-        // Without the segments that are gone.
+        // Replacing the map drops the entries of segments that no longer exist.
         memory.segments = known;
         self.write_segment(gathering).await?;
         for segment in sparse {
@@ -149,7 +150,7 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         tx.clear(keys::garbage_octets(segment));
         return Ok(SegmentLiveness::Nothing);
     };
-    // While bodies are switched to the segment, its final content is unknown.
+    // While the segment is pending, bodies may still be switched to it, so its live content is not known yet.
     let name = ObjectName::Segment(segment);
     if tx.get(&name.key()).await?.is_some() {
         return Ok(SegmentLiveness::Nothing);

@@ -27,7 +27,7 @@ pub struct GcTotals {
 pub(in crate::bodies) struct GcState {
     // When abandoned objects were last deleted, on the monotonic clock.
     pub(super) tidied: HashMap<ObjectName, Instant>,
-    // Garbage octets, as stored, of segments that needed no action. They are skipped while the value is
-    // unchanged.
+    // The stored garbage counter of each segment that needed no action. Such a segment is skipped until its
+    // counter changes.
     pub(in crate::bodies) segments: HashMap<SegmentId, [u8; 8]>,
 }

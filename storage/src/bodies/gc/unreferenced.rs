@@ -15,15 +15,15 @@ use crate::kv::{DataFormat, KeyRange, Transaction};
 use crate::types::Timestamp;
 use crate::{Error, Result};
 
-/// After this time the other objects wait for the next run. If the deletion delay is reduced, the
-/// objects of several weeks are due at once, and would delay all other garbage collection.
+/// Time limit for one run; the remaining objects wait for the next run. Without it, reducing the deletion
+/// delay would make the objects of several weeks due at once, and delay all other garbage collection.
 const LONGEST_RUN: Duration = Duration::from_secs(60);
 
 /// Records that an object has no references any more, and is to be kept for `delay`.
 ///
-/// While a node of the first release exists, the object is recorded as that release does. Such a node deletes
-/// it an hour after the recorded time, or as its own configuration says, which may be much earlier than this
-/// node would. So the recorded time is the end of the delay.
+/// While a node of the first release exists, the object is recorded in that release's format. Such a node
+/// deletes the object one hour (or its own configured delay) after the recorded time, which may be much
+/// sooner than `delay`. The recorded time is therefore the end of `delay`, not the current time.
 pub(super) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, delay: Duration) -> Result<()> {
     let now = tx.now().await?;
     if tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {
@@ -34,7 +34,7 @@ pub(super) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, de
     Ok(())
 }
 
-/// Adds an object to the index: it has had no references since this time, on the store clock.
+/// Adds an object to the index. `since` is when it lost its last reference, on the store clock.
 fn index(tx: &mut Transaction, name: ObjectName, since: Timestamp) {
     tx.set(keys::unreferenced(name), Bytes::new());
     tx.set(keys::unreferenced_since(since, name), Bytes::new());
@@ -71,8 +71,9 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Moves unreferenced objects from the pending ones to the index, unless they are due already. Does
-    /// nothing while a node of the first release exists, which would not find them there.
+    /// Moves unreferenced objects from the pending objects to the index, unless they are already due. Does
+    /// nothing while a node of the first release exists, because such a node would not find them in the
+    /// index.
     pub(super) async fn index_unreferenced(
         &self,
         pending: &[(ObjectName, PendingObject)],
@@ -97,7 +98,7 @@ impl BodyStore {
                 // Another node may have deleted it meanwhile.
                 if tx.get(&name.key()).await?.is_some() {
                     tx.clear(name.key());
-                    // `schedule_deletion` may have recorded a time that is yet to come.
+                    // `schedule_deletion` may have recorded a time in the future.
                     index(tx, *name, now.min(*since));
                 }
             }

@@ -22,14 +22,14 @@ pub struct Bucket {
     pub(super) shared_folder: Option<String>,
 }
 
-/// What only a remote service has.
+/// The parts of a [`Bucket`] that exist only for a remote service.
 #[derive(Clone)]
 pub(super) struct RemoteBucket {
     /// Display name.
     pub(super) name: String,
-    /// Multipart uploads by id, so that any node can abort them later.
+    /// Interface for multipart uploads by id, with which any node can abort an upload later.
     pub(super) multipart: Arc<dyn MultipartStore>,
-    /// Timeout of a request, without the time for its octets.
+    /// Timeout of a request, not including the time allowed for transferring its data.
     pub(super) timeout: Duration,
     /// Maximum number of concurrent requests.
     pub(super) requests: usize,

@@ -1,5 +1,5 @@
-//! Tests the features that a bucket must have, on objects of its own, before the first body is written there.
-//! Conditional writes are tested and reported, but not needed.
+//! Tests that a bucket has the required features before the first body is written there. The test uses
+//! separate objects. Conditional writes are tested and reported, but not required.
 
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -81,7 +81,7 @@ impl ObjectClient {
     }
 }
 
-/// A test, on objects of its own.
+/// One run of the test, which writes its own test objects.
 struct CapabilityTest<'a> {
     objects: &'a ObjectClient,
     folder: Path,
@@ -174,7 +174,7 @@ impl CapabilityTest<'_> {
         match self.objects.retried(0, create).await {
             Ok(_) => Ok(ConditionalPut::Ignored),
             Err(E::AlreadyExists { .. } | E::Precondition { .. }) => Ok(ConditionalPut::Honoured),
-            // Such as 501. Any answer is acceptable, since nothing depends on these writes.
+            // For example, status 501. Any answer is acceptable, since nothing depends on conditional writes.
             Err(_) => Ok(ConditionalPut::Refused),
         }
     }

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 /// After retries are exhausted, interactive callers fail fast for this long; then one of them probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a failed write counts as "writes fail". By then packing has retried; and if nothing writes,
-/// nothing would notice that the bucket accepts writes again.
+/// How long the store counts as failing after a failed write. Packing retries within this time. Without an
+/// expiry, an idle server would never notice that the bucket accepts writes again.
 const WRITE_FAILURE_TTL: Duration = Duration::from_secs(60);
 
 /// Circuit breaker with separate circuits for reads and writes.
@@ -79,7 +79,7 @@ impl CircuitBreaker {
         self.0.borrow().failures()
     }
 
-    /// Waits until reads or writes that have failed since `known` succeed again.
+    /// Waits until the requests (reads or writes) that failed after `known` was taken succeed again.
     pub(super) async fn is_back_after(&self, known: Failures) {
         let is_back = |seen: &Circuits| {
             let Failures { reads, writes } = seen.failures();
@@ -95,7 +95,7 @@ impl CircuitBreaker {
         self.may(|seen| seen.silence.lets_through(now))
     }
 
-    /// Returns whether an interactive caller may write, by the same rule.
+    /// Like [`Self::may_read`], for writes.
     pub(super) fn may_write(&self, now: Instant) -> bool {
         self.may(|seen| seen.silence.lets_through(now) && seen.refusal.lets_through(now))
     }
@@ -104,7 +104,7 @@ impl CircuitBreaker {
         let mut may = true;
         self.0.send_if_modified(|seen| {
             may = lets_through(seen);
-            // No waiting task needs to know of the next probe's time.
+            // Waiting tasks are not woken, since at most the time of the next probe has changed.
             false
         });
         may

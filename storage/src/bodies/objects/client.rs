@@ -37,8 +37,8 @@ pub(crate) struct ObjectClient {
 }
 
 impl ObjectClient {
-    /// A shared bucket must have the ownership marker that `claim` describes before any other request is
-    /// sent. `None` skips that check.
+    /// Creates a client. Before it sends any other request to a shared bucket, it checks that the bucket has
+    /// the ownership marker that `claim` describes. `None` skips that check.
     pub(crate) fn new(bucket: Bucket, patience: Duration, claim: Option<ExpectedOwner>) -> Arc<Self> {
         let claim = claim.filter(|_| bucket.is_shared());
         let permits = bucket.remote.as_ref().map_or(Semaphore::MAX_PERMITS, |remote| remote.requests);
@@ -70,13 +70,14 @@ impl ObjectClient {
         self.presence.failures()
     }
 
-    /// Waits until reads or writes that have failed since `known` succeed again, no matter for which caller.
+    /// Waits until the requests (reads or writes) that failed after `known` was taken succeed again, for any
+    /// caller.
     pub(crate) async fn is_back_after(&self, known: Failures) {
         self.presence.is_back_after(known).await;
     }
 
-    /// Returns once the object store is available. If it was not, sends one request, and fails with
-    /// `Unavailable` if that fails.
+    /// Succeeds if the object store is available. If earlier requests have failed, sends one probe request,
+    /// and fails with `Unavailable` if the probe fails.
     pub(crate) async fn ensure_available(&self) -> Result<()> {
         self.ensure_owned().await?;
         self.ensure_mounted().await?;
@@ -147,7 +148,7 @@ impl ObjectClient {
     /// Reads several ranges of an object, in ascending order.
     pub(crate) async fn get_ranges(&self, name: ObjectName, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
         if self.bucket.remote.is_some() {
-            // One request for each range, so that a fault repeats no others.
+            // Each range gets its own request, so that a fault repeats only that range.
             let get = |range: Range<u64>| self.get(name, range);
             return coalesce_ranges(ranges, get, REMOTE_GAP_OCTETS).await;
         }
@@ -202,8 +203,8 @@ impl ObjectClient {
     }
 
     /// Retries a request after faults, with jittered backoff, until the retry timeout plus the time that
-    /// transferring `octets` may take. While the object store is unavailable there is only one attempt, which
-    /// shows whether that has changed.
+    /// transferring `octets` may take. While the object store is unavailable it makes only one attempt, which
+    /// shows whether the store has recovered.
     pub(super) async fn retried<T, F>(&self, octets: u64, request: impl Fn() -> F) -> object_store::Result<T>
     where
         F: Future<Output = object_store::Result<T>>,
@@ -238,7 +239,7 @@ impl ObjectClient {
         }
     }
 
-    /// Makes one attempt, within its timeout. Any answer closes the read circuit, also a refusal or "not
+    /// Makes one attempt, within its timeout. Any answer closes the read circuit, including a refusal or "not
     /// found".
     pub(super) async fn attempt<T>(
         &self,
@@ -248,7 +249,8 @@ impl ObjectClient {
         let outcome = self.with_timeout(octets, request).await;
         match &outcome {
             Err(error) if is_retryable(error) => {}
-            // In a folder without its mount, nothing is found.
+            // A shared folder that is not mounted also answers "not found", so this does not show that the
+            // store is available.
             Err(object_store::Error::NotFound { .. }) if self.bucket.shared_folder.is_some() => {}
             _ => self.presence.request_answered(),
         }

@@ -1,6 +1,6 @@
-//! Completes a multipart upload. A service may need minutes to join the parts, while a request that got lost
-//! must be repeated soon. So requests are sent again without cancelling the earlier ones, and the object is
-//! looked for meanwhile.
+//! Completes a multipart upload. A service may need minutes to join the parts, but a lost request must be
+//! repeated soon. The request is therefore sent again without cancelling the earlier ones, and between
+//! requests the client checks whether the object exists.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use super::client::{BACKOFF, ObjectClient};
 use super::error::{RequestTimeout, is_retryable};
 use crate::types::Backoff;
 
-/// Longest time in which a service joins the parts. SMTP clients wait ten minutes (RFC 5321 §4.5.3.2.6).
+/// Longest time allowed for a service to join the parts. SMTP clients wait ten minutes (RFC 5321 §4.5.3.2.6).
 const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Longest time without an answer before the request is sent again.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// Time that a service may need to show the object after it has forgotten the upload.
+/// How long an object may still be invisible after the service has started to report its upload as unknown.
 const JOINING_TIMEOUT: Duration = Duration::from_secs(10);
-/// Delays between looking for the object then.
+/// Delays between checks for the object during [`JOINING_TIMEOUT`].
 const JOINING_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
 /// An upload with all its parts.
@@ -55,7 +55,8 @@ impl Completion<'_> {
             };
             match self.objects.size_at(self.path).await {
                 Ok(Some(size)) if size == self.octets => return Ok(()),
-                // A service that does not answer this either is not joining parts.
+                // If even the size request fails, the service is unavailable, not just busy joining the
+                // parts.
                 Err(error) if is_retryable(&error) => return Err(error),
                 Ok(_) | Err(_) => {}
             }
@@ -77,9 +78,9 @@ impl Completion<'_> {
         self.objects.bucket().remote.as_ref().map_or(LONGEST_PAUSE, |remote| remote.timeout)
     }
 
-    /// Waits for the object after the last request has failed with `error`: an earlier one may have been
-    /// executed. The upload is unknown after that, and a service that is still joining the parts shows the
-    /// object a little later.
+    /// Waits for the object to appear after the last request has failed with `error`. An earlier request may
+    /// have been executed: the service then reports the upload as unknown, and the object appears once the
+    /// parts are joined.
     async fn await_object(&self, error: E) -> Result<()> {
         let (begun, mut backoff) = (Instant::now(), JOINING_BACKOFF);
         while begun.elapsed() <= JOINING_TIMEOUT {

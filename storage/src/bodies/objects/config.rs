@@ -21,9 +21,9 @@ pub enum Credentials {
     /// `GOOGLE_APPLICATION_CREDENTIALS`; `AZURE_STORAGE_KEY` or `AZURE_STORAGE_SAS_TOKEN`.
     #[default]
     Environment,
-    /// A file with the same names; for Google Cloud Storage, a service account's JSON.
+    /// A file that sets the same variables; for Google Cloud Storage, a service account's JSON.
     File(PathBuf),
-    /// Those that the cloud gives to the machine, container or pod.
+    /// The credentials that the cloud provider gives to the machine, container or pod.
     Instance,
 }
 
@@ -38,7 +38,7 @@ pub struct BucketConfig {
     pub prefix: String,
     /// Region for which requests are signed (S3 only).
     pub region: Option<String>,
-    /// URL of the service; `None` for the cloud's own.
+    /// URL of the service; `None` for the provider's default endpoint.
     pub endpoint: Option<String>,
     /// Whether the bucket's name is in the path instead of the host name (S3 only).
     pub path_style: bool,
@@ -50,7 +50,7 @@ pub struct BucketConfig {
     pub credentials: Credentials,
     /// PEM file with CA certificates that are trusted in addition to the system's.
     pub ca_file: Option<PathBuf>,
-    /// URL of a proxy. With `None` there is none, whatever the environment says.
+    /// URL of a proxy. With `None` no proxy is used, even if the environment sets one.
     pub proxy: Option<String>,
     /// Timeout for connecting.
     pub connect_timeout: Duration,

@@ -17,8 +17,8 @@ use super::service_url;
 use crate::{Error, Result};
 
 impl BucketConfig {
-    /// Returns the first setting that is invalid even without asking the service: its name in the
-    /// configuration, and the problem.
+    /// Returns the name and the problem of the first invalid setting, as far as that can be checked without a
+    /// request to the service.
     pub fn first_error(&self) -> Option<(&'static str, String)> {
         let scheme = self.endpoint.as_ref().map(|endpoint| endpoint.split_once("://"));
         let at_endpoint = match scheme {
@@ -50,7 +50,7 @@ impl BucketConfig {
 const LONGEST_REQUEST: Duration = Duration::from_secs(15 * 60);
 
 impl Bucket {
-    /// Creates a bucket from these settings. `Invalid` names a wrong one.
+    /// Creates a bucket from these settings. `Invalid` if a setting is wrong; the error names it.
     pub fn connect(config: &BucketConfig) -> Result<Self> {
         if let Some((setting, what)) = config.first_error() {
             return Err(Error::Invalid(format!("{setting}: {what}").into()));
@@ -97,7 +97,7 @@ fn client(config: &BucketConfig) -> Result<ClientOptions> {
         .with_pool_max_idle_per_host(config.requests);
     let mut options = match &config.proxy {
         Some(proxy) => options.with_proxy_url(proxy),
-        // A proxy that is excluded for all names and addresses. Without it the client would take one from the
+        // Sets a dummy proxy and excludes all hosts from it. Otherwise the client would take a proxy from the
         // environment.
         None => options.with_proxy_url("http://proxy.invalid").with_proxy_excludes("*,0.0.0.0/0,::/0"),
     };

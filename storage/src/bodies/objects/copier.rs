@@ -1,5 +1,6 @@
-//! Copies immutable objects from one bucket to another: in parts, at a limited rate, and verified by reading the
-//! copy back. Migration and backup use it. Which objects to copy, and what was copied, is up to the caller.
+//! Copies immutable objects from one bucket to another: in parts, at a limited rate, and verified by reading
+//! the copy back. Migration and backup use it. The caller selects the objects and records which ones were
+//! copied.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,9 +17,9 @@ use crate::{Error, Result};
 /// The bucket that an error of a copy concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopySide {
-    /// The objects are read there.
+    /// The bucket from which objects are read.
     Source,
-    /// The objects are written there.
+    /// The bucket to which objects are written.
     Target,
 }
 
@@ -36,9 +37,9 @@ pub(crate) struct ObjectCopier {
 }
 
 impl ObjectCopier {
-    /// Copies an object of `octets` and reads the copy back. Returns the hash of its content. `NotFound` of the
-    /// source if the object was deleted since it was listed; `Corrupt` if the copy differs. `record_upload` stores
-    /// the id of a multipart upload, so that a later run can abort it.
+    /// Copies an object of `octets` and reads the copy back. Returns the hash of its content. Fails with
+    /// `NotFound` on the source side if the object was deleted since it was listed; `Corrupt` if the copy
+    /// differs. `record_upload` stores the id of a multipart upload, so that a later run can abort it.
     pub(crate) async fn copy<F: Future<Output = Result<()>>>(
         &self,
         name: ObjectName,

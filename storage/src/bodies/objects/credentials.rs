@@ -23,7 +23,7 @@ const FILE_OCTETS: u64 = 64 * 1024;
 /// Secrets by name, in lower case.
 pub(super) type Secrets = HashMap<String, Secret<String>>;
 
-/// Returns those of the environment variables that are set.
+/// Returns the values of these environment variables, skipping any that are not set.
 pub(super) fn from_env(names: &[&str]) -> Secrets {
     let named = |name: &&str| Some((name.to_ascii_lowercase(), Secret::new(std::env::var(name).ok()?)));
     names.iter().filter_map(named).collect()
@@ -61,7 +61,7 @@ fn parsed(text: &str) -> Secrets {
 pub(super) fn key_pair(secrets: &Secrets, source: &str) -> Result<AwsCredential> {
     let find = |name: &str| secrets.get(name).map(|secret| secret.expose().clone());
     let missing = |name: &str| Error::Invalid(format!("{source}: there is no {name}").into());
-    // Both are sent in headers.
+    // These two values are sent in HTTP headers.
     for name in ["aws_access_key_id", "aws_session_token"] {
         if find(name).is_some_and(|value| !value.bytes().all(|octet| matches!(octet, b' '..=b'~'))) {
             let text = format!("{source}: {name} contains a character that keys cannot have");
@@ -100,7 +100,7 @@ impl ReloadingKeyFile {
         });
         let pair = match reading.await {
             Ok(Ok(pair)) => Arc::new(pair),
-            // The old key pair may still be valid. A half-written file is not.
+            // The file may be half-written. Keep the old key pair, which may still be valid.
             Ok(Err(error)) => {
                 tracing::warn!(%error, "reloading the object store's credentials failed, using the old ones");
                 pair

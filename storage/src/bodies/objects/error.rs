@@ -41,17 +41,18 @@ pub(super) fn is_retryable(error: &E) -> bool {
         && rejected_setting(error).is_none()
 }
 
-/// Returns what an operator has to change if the service rejects every request because of a setting. Most
-/// services answer 400 then, as they do to some requests that succeed when they are repeated.
+/// If the service rejects every request because of a wrong setting, returns what the operator has to change.
+/// The status cannot show this, because most services also answer 400 to some requests that succeed when they
+/// are repeated.
 pub(super) fn rejected_setting(error: &E) -> Option<String> {
-    /// Codes of S3. A redirection without a target comes from AWS.
+    /// S3's error codes for a wrong region. AWS may also answer with a redirect that has no location.
     const REGION: [&str; 4] = [
         "<Code>AuthorizationHeaderMalformed</Code>",
         "<Code>PermanentRedirect</Code>",
         "<Code>IllegalLocationConstraintException</Code>",
         "redirect without LOCATION",
     ];
-    /// Codes of S3 and Google Cloud Storage, and of Azure.
+    /// Error codes for an invalid bucket name: first that of S3 and Google Cloud Storage, then that of Azure.
     const BUCKET: [&str; 2] = ["<Code>InvalidBucketName</Code>", "<Code>InvalidResourceName</Code>"];
     let E::Generic { source, .. } = error else { return None };
     let text = source.to_string();
@@ -94,8 +95,9 @@ pub(super) fn into_storage_error(error: E) -> Error {
     }
 }
 
-/// Converts the error of a write. Here "not found" means the bucket or the upload, or comes from a proxy in
-/// front of a service that is starting; it never means the object. So it is temporary.
+/// Converts the error of a write. On a write, "not found" never refers to the object: it refers to the bucket
+/// or the upload, or comes from a proxy in front of a service that is starting. It is therefore treated as
+/// temporary.
 pub(super) fn sorted_write(error: E) -> Error {
     match error {
         E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),

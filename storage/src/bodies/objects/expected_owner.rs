@@ -38,7 +38,8 @@ impl FromStr for BucketOwnerId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ExpectedOwner {
     pub(crate) cluster: BucketOwnerId,
-    /// Whether a bucket has been marked. One without the marker is then a different bucket.
+    /// Whether the marker has been written to a bucket. If so, a bucket without the marker is the wrong
+    /// bucket.
     pub(crate) is_placed: bool,
     /// Whether the metadata names any segments.
     pub(crate) is_used: bool,
@@ -85,7 +86,8 @@ pub(crate) async fn record_marked(db: &Database) -> Result<()> {
     run.await
 }
 
-/// Records that the bodies are in a bucket with another owner now. Does nothing if that is recorded.
+/// Records that the bodies are now in a bucket with the owner `cluster`. Does nothing if that owner is
+/// already recorded.
 pub(crate) async fn set_owner(db: &Database, cluster: BucketOwnerId) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         if tx.get(&keys::cluster_id()).await?.is_none_or(|known| known != cluster.0[..]) {

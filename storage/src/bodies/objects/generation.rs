@@ -1,5 +1,5 @@
-//! The generation of a node's data, in a small object for each node: a witness outside the node's disk. It
-//! shows that a data folder is an old copy.
+//! Stores the generation of each node's data in a small object. Since that object is not on the node's disk,
+//! it shows whether a data folder is an old copy.
 
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ impl Bucket {
         number.map(Some).ok_or_else(unknown)
     }
 
-    /// Saves the generation of a node's data. If there is none yet, the caller makes sure that the bucket has
-    /// an [owner](Bucket::owner): a folder may not be mounted.
+    /// Saves the generation of a node's data. Before saving the first generation, the caller must check that
+    /// the bucket has an [owner](Bucket::owner), because a folder might not be mounted.
     pub async fn set_generation(&self, cluster: [u8; 16], node: u64, generation: u64) -> Result<()> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let path = client.at(&Path::from(name(cluster, node)));

@@ -1,4 +1,4 @@
-//! Lists objects, and continues after faults without leaving one out.
+//! Lists objects, and resumes after faults without skipping any object.
 
 use std::collections::HashSet;
 
@@ -34,9 +34,9 @@ impl ObjectClient {
 
 /// The objects that were returned already.
 enum Listed {
-    /// All up to this one: services list objects by name.
+    /// All objects up to this name. This suffices for services, which list objects in name order.
     UpTo(Option<Path>),
-    /// These, since the files of a folder come in any order.
+    /// Each name, since a folder lists its files in any order.
     Names(HashSet<Path>),
 }
 

@@ -49,7 +49,8 @@ pub(crate) async fn open(path: &FilePath) -> crate::Result<Arc<dyn ObjectStore>>
 }
 
 /// Removes partial files of interrupted writes. The crate gives files a temporary name (`…#1`) until they are
-/// complete, and does not list those. One younger than a day may belong to another process.
+/// complete, and does not list those. Files younger than a day are kept, since another process may still be
+/// writing them.
 fn remove_partial_files(folder: &FilePath) -> std::io::Result<()> {
     for file in std::fs::read_dir(folder)? {
         let file = file?;

@@ -1,6 +1,6 @@
 //! Multipart upload of one object, one part at a time. Services keep the parts of an unfinished upload,
-//! invisibly, and charge for them. So the upload's id is available to callers, by which any node can abort
-//! it.
+//! invisibly, and charge for them. Callers therefore get the upload's id, with which any node can abort the
+//! upload.
 
 use std::sync::Arc;
 
@@ -57,8 +57,9 @@ impl ObjectClient {
         let (path, id) = (self.at(&name.path()), String::from_utf8_lossy(id).into_owned());
         let aborted = self.retried(0, || remote.multipart.abort_multipart(&path, &id)).await;
         match aborted {
-            // Services report an unknown upload in many ways: not found, forbidden, bad request. The caller
-            // forgets the id only if these credentials may delete the object too.
+            // Services report an unknown upload in many ways (not found, forbidden, bad request), so these
+            // errors count as success. That is safe, because the caller forgets the id only after the same
+            // credentials have deleted the object.
             Err(error) if is_retryable(&error) && !is_unknown_upload(&error) => {
                 Err(into_storage_error(error))
             }
@@ -67,8 +68,8 @@ impl ObjectClient {
     }
 }
 
-/// An upload that was created, but whose id is not known to its writer yet. If the writer has timed out by
-/// then, nobody else would abort it.
+/// An upload that was created, but its id has not reached the writer yet. If the writer has timed out
+/// meanwhile, this guard aborts the upload, since nothing else knows the id.
 struct UnclaimedUpload {
     store: Arc<dyn MultipartStore>,
     path: Path,

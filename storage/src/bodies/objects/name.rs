@@ -10,7 +10,7 @@ use crate::kv::{KeyRange, KeyReader, KeyWriter};
 use crate::types::{BodyId, DomainId};
 use crate::{Error, Result};
 
-/// Name of an object, by its content.
+/// Name of an object. The variant says what the object contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum ObjectName {
     /// One long body.

@@ -1,4 +1,4 @@
-//! Objects beside the bodies, with names that their callers choose. They are written and read whole.
+//! Objects other than bodies, with names that the caller chooses. They are written and read whole.
 
 use bytes::Bytes;
 use object_store::ObjectStoreExt;

@@ -1,8 +1,8 @@
 //! Checks the owner of a bucket by a marker: an object that names the cluster. Nothing else is read or
 //! written before that check, so that two clusters never share a bucket by mistake. Once a cluster has marked
-//! a bucket, it accepts none without its marker, so that all nodes use the same one. A shared folder can lose
-//! its mount at any time, so its marker is checked before and after each write. If an object to be deleted is
-//! missing, the marker shows whether the whole bucket is missing.
+//! a bucket, it rejects any bucket without that marker, so that all nodes use the same bucket. A shared
+//! folder can lose its mount at any time, so its marker is checked before and after each write. If an object
+//! to be deleted is missing, the marker shows whether the whole bucket is missing.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ impl ObjectClient {
         }
     }
 
-    /// Does the same for interactive callers: fails at once while the circuit breaker is open.
+    /// Like [`Self::ensure_owned`], for interactive callers: fails at once while the circuit breaker is open.
     pub(super) async fn ensure_readable(&self) -> Result<()> {
         if self.bucket.remote.is_none() {
             return Ok(());
@@ -61,8 +61,8 @@ impl ObjectClient {
         if self.bucket.shared_folder.is_some() { self.bears_mark().await } else { Ok(()) }
     }
 
-    /// Fails with `Unavailable` if an object is missing because the whole bucket is, or because a proxy
-    /// answers in its place.
+    /// Checks the marker after an object was not found. Fails with `Unavailable` if the marker is not found
+    /// either: then the whole bucket is missing, or a proxy is answering in its place.
     pub(super) async fn ensure_marked(&self) -> Result<()> {
         if self.guard.seen.lock().is_some_and(|seen| seen.elapsed() < SEEN_FOR) {
             return self.ensure_mounted().await;
@@ -76,7 +76,7 @@ impl ObjectClient {
         let Some(claim) = self.guard.claim else { return Ok(()) };
         let is_ours = match self.mark().await {
             Ok(Some(found)) => self.compare_owner(claim.cluster, &found).is_ok(),
-            // A missing bucket, or one that must not be read, has no marker either.
+            // A bucket that is missing or denies access counts as having no marker.
             Ok(None) | Err(Error::Invalid(_)) => false,
             Err(error) => return Err(error),
         };
@@ -136,7 +136,7 @@ impl ObjectClient {
         self.text(NAME).await
     }
 
-    /// Returns the content of a short object beside the marker, if it exists.
+    /// Returns the content of a short object in the same folder as the marker, if it exists.
     pub(super) async fn text(&self, name: &str) -> Result<Option<Bytes>> {
         match self.read_named(&Path::from(name)).await {
             Ok(octets) => Ok(Some(octets)),
@@ -177,7 +177,7 @@ impl ObjectClient {
     }
 }
 
-/// Returns the owner's id as a marker names it; `None` if the object is no marker.
+/// Returns the owner's id as a marker names it; `None` if the object is not a marker.
 pub(super) fn owner_in(found: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(&found[..found.len().min(200)]);
     text.strip_prefix(START).map(|owner| owner.trim().to_owned())

@@ -8,14 +8,14 @@ use url::Url;
 
 use super::config::{BucketConfig, BucketKind};
 
-/// Returns the setting that makes the URLs of objects invalid: its name in the configuration, and the problem.
+/// Returns the name and the problem of the setting that makes the URLs of objects invalid.
 pub(super) fn first_error(config: &BucketConfig) -> Option<(&'static str, String)> {
     if let Some(endpoint) = &config.endpoint
         && let Err(error) = parse(endpoint)
     {
         return Some(("bodies.endpoint", format!("is not a URL: {error}")));
     }
-    // The region is part of a header.
+    // The region is sent in an HTTP header.
     if let Some(region) = &config.region
         && !region.bytes().all(|octet| octet.is_ascii_graphic() && octet != b'/')
     {

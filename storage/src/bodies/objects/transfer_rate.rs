@@ -10,7 +10,7 @@ use tokio::time::Instant;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TransferRate {
     octets_per_second: Option<u64>,
-    // When the transfers that were admitted so far are paid for.
+    // When the next transfer may start, given the rate and the transfers admitted so far.
     paid: Arc<Mutex<Option<Instant>>>,
 }
 

@@ -39,7 +39,7 @@ impl BodyStore {
         self.is_staged(self.inner.config.segment_octets as u64).await
     }
 
-    /// Returns whether at least so many octets are staged. Reads no further than that.
+    /// Returns whether at least `wanted` octets are staged. Stops reading once that many are counted.
     pub(in crate::bodies) async fn is_staged(&self, wanted: u64) -> Result<bool> {
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         let (mut tx, mut octets) = (self.inner.db.begin(), 0u64);
@@ -89,7 +89,7 @@ impl BodyStore {
         let (mut tx, mut found) = (self.inner.db.begin(), Vec::with_capacity(ids.len()));
         for id in ids {
             match self.found(&mut tx, *id).await {
-                // It stays where it is, `verify` reports it, and the others are packed.
+                // A corrupt body stays staged, where `verify` reports it. The other bodies are packed.
                 Err(error @ Error::Corrupt(_)) => {
                     tracing::error!(body = %id, %error, "body cannot be packed")
                 }

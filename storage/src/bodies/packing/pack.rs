@@ -1,6 +1,7 @@
 //! Packs staged bodies into segments, then changes their records to the new location. A segment is durable
 //! before a record names it, and a record changes only if its body is still where it was read. After a crash
-//! at any point, the bodies are still staged or the segment is found by its upload record.
+//! at any point, each body is either still staged or in the segment, and the upload record lets garbage
+//! collection find an unfinished segment.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +25,8 @@ use crate::limits::{
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// After so many long bodies could not be written, the others wait for the next run: each attempt leaves an
-/// object that has to be deleted for a day.
+/// After this many long bodies have failed to upload, the remaining ones wait for the next run. Each failed
+/// attempt leaves an object that garbage collection has to delete repeatedly for a day.
 const FAILED_LONG_BODIES: usize = 3;
 
 /// Totals of a packing run.
@@ -92,7 +93,8 @@ impl BodyStore {
     /// error is returned once the others are packed. After any other error the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
-        // Checked first: a failed upload would be recorded, and its object deleted repeatedly for a day.
+        // Availability is checked first, because a failed upload would be recorded, and its object deleted
+        // repeatedly for a day.
         self.inner.objects.ensure_available().await?;
         let (mut packed, mut left) = (PackTotals::default(), keys::all_staged());
         let (mut gathering, mut failed) = (SegmentDraft::new(), Vec::new());
@@ -106,7 +108,8 @@ impl BodyStore {
                     if failed.len() < FAILED_LONG_BODIES {
                         match self.pack_long(body).await {
                             Ok(long) => packed.add(long),
-                            // Other uploads use the memory that this body needs.
+                            // Other uploads hold the memory that this body needs. It stays staged for the
+                            // next run.
                             Err(Error::Overloaded(_)) => {}
                             Err(error) => failed.push(error),
                         }
@@ -212,7 +215,8 @@ impl BodyStore {
         Ok(true)
     }
 
-    /// Switches bodies to the segment that contains them, in transactions of limited size. First lets the standbys copy it.
+    /// Switches bodies to the segment that contains them, in transactions of limited size. Before that, waits
+    /// for the standbys to copy the segment.
     pub(in crate::bodies) async fn switch_locations(
         &self,
         segment: SegmentId,
@@ -265,7 +269,8 @@ pub(in crate::bodies) async fn owners(tx: &mut Transaction, id: BodyId) -> Resul
     owners_of(tx, id, Some(BODY_OWNERS_LISTED)).await
 }
 
-/// Switches the first bodies, if they are still at their former location. Also returns how many were looked at.
+/// Switches a batch of bodies from the start of `entries` to the segment, skipping any that have left their
+/// former location. Returns the totals and the number of entries processed.
 async fn point_batch(
     tx: &mut Transaction,
     segment: SegmentId,

@@ -1,7 +1,8 @@
-//! Packing waits until the standbys of other regions have copied a new segment. Until then its bodies are in the
-//! metadata, which a standby has too, so that no body is only in the primary region.
+//! Packing waits until the standbys of other regions have copied a new segment. Until then the segment's
+//! bodies stay in the metadata, which standbys replicate. This way no body exists only in the primary region.
 //!
-//! A standby announces itself at intervals (`b y`) and confirms each segment (`b a`) while that is being uploaded.
+//! A standby announces itself at intervals (`b y`) and confirms each segment (`b a`) while the segment is
+//! still recorded as being uploaded.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -22,14 +23,16 @@ use crate::types::Timestamp;
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 /// Interval at which the confirmations are read.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
-/// Age of its last announcement at which a standby counts as gone.
+/// A standby counts as gone once its last announcement is this old.
 const SILENT_AFTER: Duration = Duration::from_secs(20);
-/// Packing does not wait while this many segments could be filled, so that the metadata do not grow.
+/// Packing does not wait for standbys while the staged bodies would fill this many segments. This limits the
+/// growth of the metadata.
 const MOST_WAITING_SEGMENTS: u64 = 8;
 
 impl BodyStore {
-    /// Waits until all standbys have copied a segment. After a timeout, and while many bodies are staged, goes on without
-    /// them. The next segment waits again: a link that was cut may be back by then.
+    /// Waits until all standbys have copied a segment. Continues without them after a timeout, or if many
+    /// bodies are staged. Packing waits again for the next segment, since a broken link may have recovered by
+    /// then.
     pub(in crate::bodies) async fn wait_for_standbys(&self, segment: SegmentId) {
         let begun = Instant::now();
         loop {
@@ -84,7 +87,8 @@ pub(crate) async fn announce_standby(db: &Database, node: u64) -> Result<()> {
     run.await
 }
 
-/// Confirms that a standby has copied a segment. Does nothing if its bodies are there already.
+/// Confirms that a standby has copied a segment. Does nothing if the segment is no longer recorded as being
+/// uploaded.
 pub(crate) async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         if is_uploading(tx, ObjectName::Segment(segment)).await? {

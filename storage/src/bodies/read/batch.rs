@@ -58,8 +58,9 @@ fn is_loaded(stored: &BodyDecoder) -> bool {
 
 impl BodyStore {
     /// Opens bodies in the given order. Short ones are loaded in advance, up to `ahead_octets` at a time, but
-    /// always at least one; the next are loaded once those were taken. Long ones are streamed when they are
-    /// read. A body that cannot be opened yields an error in its position, and the others follow.
+    /// always at least one; the next batch is loaded once the caller has consumed the previous one. Long ones
+    /// are streamed when they are read. A body that cannot be opened yields an error in its position, and the
+    /// stream continues.
     pub fn read_many(
         &self,
         ids: Vec<BodyId>,
@@ -90,7 +91,7 @@ impl BodyStore {
         let mut packed: BTreeMap<SegmentId, Vec<Opened>> = BTreeMap::new();
         let (mut octets, mut tx) = (0, self.inner.db.begin());
         for (at, id) in ids.iter().copied().enumerate() {
-            // Yields to other tasks of this thread: cached bodies never suspend this one.
+            // Yields to other tasks of this thread, because reading cached bodies never suspends this task.
             tokio::task::coop::consume_budget().await;
             let found = self.find(&mut tx, id).await;
             octets += found.octets();
@@ -126,8 +127,8 @@ impl BodyStore {
         stored.map_or_else(OpenState::Failed, |stored| OpenState::Stored(Box::new(stored)))
     }
 
-    /// Opens an inline body. One in a segment is added to `packed` instead, to be read with its neighbours,
-    /// and gets a placeholder.
+    /// Opens an inline body. A body in a segment gets a placeholder instead and is added to `packed`, to be
+    /// read together with its neighbours.
     fn open_or_defer(
         &self,
         opened: Opened,
@@ -169,7 +170,8 @@ impl BodyStore {
                 Some(sealed) => stored
                     .open_whole(self, id, sealed, admission)
                     .map(|plain| BodyReader::loaded_with(self.clone(), id, plain)),
-                // The segment was repacked or cannot be read. Reading the body finds out which.
+                // The segment was repacked or cannot be read. Reading the body separately will find its new
+                // location or return the error.
                 None => Ok(BodyReader::stored_with(self.clone(), id, stored)),
             };
             (at, reader)

@@ -9,20 +9,20 @@ use crate::types::BodyId;
 /// Estimated overhead of an entry.
 const ENTRY_OCTETS: usize = 150;
 
-/// Bits that record which bodies were read in a scan.
+/// Size of the bitmap that records which bodies were read in a scan.
 const SCANNED_BITS: usize = 1 << 20;
 
-/// When a body that was read gets into the cache.
+/// Policy for admitting a body to the cache after it was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::bodies) enum Admission {
     Always,
-    /// If it was read a short time ago, too. The first download of a mailbox, or its indexing, then neither evicts the
-    /// bodies that are in use nor pays for new memory.
+    /// Only if the body was also read a short time ago. This way the first download or indexing of a mailbox
+    /// neither evicts the bodies in use nor allocates cache memory.
     SecondRead,
 }
 
-/// The bodies that scans have read lately, as one bit for each. A bit may stand for another body, which only admits that
-/// one early.
+/// Bitmap of the bodies that scans have read recently. Two bodies can map to the same bit, which only causes
+/// one of them to be cached on its first read.
 #[derive(Default)]
 struct Scanned {
     /// Empty until the first scan.
@@ -86,7 +86,7 @@ impl FrameCache {
         self.frames.insert((id, number), frame);
     }
 
-    /// Offers a body that has a single frame.
+    /// Offers a body that has a single frame to the cache. `admission` decides whether it is cached.
     pub(in crate::bodies) fn offer(&self, id: BodyId, frame: &Frame, admission: Admission) {
         if admission == Admission::Always || self.scanned.lock().record(id) {
             self.insert(id, 0, frame.clone());

@@ -92,7 +92,7 @@ impl Owner {
     }
 }
 
-/// What does not depend on a body's location.
+/// The part of a body's record that does not depend on the body's location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Header {
     /// Domain of the key that wraps the body's key.

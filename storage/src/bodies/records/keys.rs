@@ -57,7 +57,7 @@ pub(crate) fn references(id: BodyId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::REFERENCE).fixed(&id.0).finish())
 }
 
-/// The references that an account's messages hold. Expunged ones are not among them.
+/// The references that an account's messages hold, excluding expunged messages.
 pub(crate) fn references_of_messages(id: BodyId, account: AccountId) -> KeyRange {
     let key = KeyWriter::new(subspace::REFERENCE).fixed(&id.0).u8(Owner::MESSAGE).u64(account.0);
     KeyRange::prefix(&key.finish())
@@ -113,7 +113,7 @@ pub(crate) fn candidates() -> KeyRange {
     KeyRange::prefix(&[subspace::BODY_PIECE, CANDIDATE])
 }
 
-/// `b l body`: octets of a long body in the metadata, where it is because the object store was unavailable.
+/// `b l body`: size of a long body that is stored in the metadata because the object store was unavailable.
 pub(crate) fn fallback_octets(id: BodyId) -> Bytes {
     own(AWAY).fixed(&id.0).finish()
 }
@@ -127,7 +127,7 @@ pub(crate) fn domain_key(domain: DomainId) -> Bytes {
     own(DOMAIN_KEY).u64(domain.0).finish()
 }
 
-/// `b k`: a wrapped key that reveals a wrong cluster key.
+/// `b k`: a wrapped key that is stored only to detect a wrong cluster key.
 pub(crate) fn key_check_value() -> Bytes {
     own(CLUSTER_CHECK).finish()
 }
@@ -163,7 +163,7 @@ pub(crate) fn unreferenced_since(since: Timestamp, name: ObjectName) -> Bytes {
     name.append_to(own(DELETABLE).u64(index_millis(since))).finish()
 }
 
-/// Returns the `b e` keys of the objects that have been unreferenced since `latest` or longer.
+/// Returns the `b e` keys of the objects that lost their last reference at or before `latest`.
 pub(crate) fn unreferenced_until(latest: Timestamp) -> KeyRange {
     let key = |millis| own(DELETABLE).u64(millis).finish();
     KeyRange::new(key(0), key(index_millis(latest) + 1))
@@ -226,7 +226,8 @@ pub(crate) fn copies_of_segment(segment: SegmentId) -> KeyRange {
     KeyRange::prefix(&own(STANDBY_COPY).fixed(&segment.0).finish())
 }
 
-/// Returns the ranges that migration skips: the worker lease, which is of use only to nodes that run now.
+/// Returns the ranges that migration skips: the worker lease, which matters only to the nodes that are
+/// running now.
 pub(crate) fn not_migrated() -> [KeyRange; 1] {
     [KeyRange::prefix(&lease())]
 }

@@ -38,8 +38,8 @@ impl PendingObject {
 
     pub(crate) fn decode(from: &[u8]) -> Result<Self> {
         let (kind, at) = match from {
-            // Version 1 dated only abandoned objects. The others count as expired: uploads that still run
-            // must be repeated.
+            // Version 1 stored a time only for abandoned objects. The other states decode as expired, so an
+            // upload that is still running must be repeated.
             [1, kind @ (0 | 1)] => (*kind, Timestamp::from_millis(0)),
             [1, kind @ 2, at @ ..] | [UPLOAD_VERSION, kind, at @ ..] => {
                 let at = at.try_into().map_err(|_| corrupt("upload record of a wrong length"))?;

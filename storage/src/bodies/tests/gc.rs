@@ -292,7 +292,7 @@ async fn full_disk_does_not_prevent_object_deletion() {
     house.bodies.run_gc().await.expect("collects");
     let candidate = house.put(b"octets", owner(2)).await;
     house.drop_reference(candidate, owner(2)).await;
-    // A released version recorded this one, without the index by time.
+    // This object is recorded as a released version did it: without an entry in the index by time.
     let (name, record) = (ObjectName::Body(BodyId([9; 16])), Bytes::from_static(&[1, 1]));
     house.objects.put(&name.path(), vec![9; 1000].into()).await.expect("written");
     let scheduled = house.db.run(async |tx| {

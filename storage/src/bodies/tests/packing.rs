@@ -164,7 +164,7 @@ async fn staged_bodies_are_read_in_order_concurrently() {
             if call == EngineCall::Get {
                 let place = now.fetch_add(1, Ordering::SeqCst) + 1;
                 most.fetch_max(place, Ordering::SeqCst);
-                // Later arrivals finish earlier.
+                // Reads that start later finish earlier.
                 for _ in place..=2 * PACKED_CONCURRENCY {
                     tokio::task::yield_now().await;
                 }
@@ -197,7 +197,7 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     assert_eq!(most.load(Ordering::SeqCst), PACKED_CONCURRENCY);
 }
 
-/// Any node may pack, also one that is far from the voters. Here all times are a fiftieth of the real ones.
+/// Any node may pack, even one that is far from the voters. Here all times are a fiftieth of the real ones.
 #[tokio::test]
 async fn distant_node_packs_and_collects() {
     const BODIES: u32 = 300;

@@ -51,12 +51,13 @@ async fn long_body_streams_without_buffering() {
     assert!(frugal.concat() == chunk.repeat(20));
 }
 
-/// Cloudflare R2 refuses other uploads.
+/// Cloudflare R2 refuses an upload if its last part is longer than the others.
 #[tokio::test]
 async fn last_part_is_no_longer_than_others() {
     let (house, switch) = Fixture::with_faults(config()).await;
     let part = config().part_octets;
-    // The first body shows the overhead. Then the rest before the footer is a full part, or nearly one.
+    // The first body measures the overhead of sealing. The following bodies are sized so that the data before
+    // the footer fills the last part exactly, or almost.
     let mut length = 3 * part;
     for rest in [None, Some(0), Some(1), Some(90)] {
         length -= rest.unwrap_or(0);
@@ -114,7 +115,8 @@ async fn batch_read_respects_memory_limit() {
         ids.push(house.put(&noise(u64::from(uid), 1_000), owner(uid)).await);
     }
     let bodies = house.reopened().await;
-    // A scan caches what it reads for the second time, which shows how far it has read.
+    // A scan caches a body when it reads it for the second time, so the cache shows how far the second scan
+    // has read.
     bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
     let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
     let first = readers.try_next().await.expect("opens").expect("is there");

@@ -84,7 +84,7 @@ async fn relocation_copies_each_object_once() {
             copied: ObjectTotals { objects: 20, octets }
         }
     );
-    // A server has written an object since.
+    // A server has written another object since the previous run.
     house.objects.put(&segment(21), vec![21; 10].into()).await.expect("written");
     let last = target.run(&house, true).await;
     last.prepare(false).await.expect("its own");

@@ -66,7 +66,7 @@ async fn long_bodies_are_staged_when_upload_fails() {
     }
 }
 
-/// As if the service refused the uploads of some bodies each time.
+/// Simulates a service that always refuses the uploads of certain bodies.
 #[tokio::test]
 async fn failed_upload_does_not_block_packing() {
     let (house, switch) = Fixture::with_faults(config()).await;
@@ -128,7 +128,7 @@ async fn uncommitted_pieces_are_deleted_without_bucket() {
     switch.away.store(true, Ordering::SeqCst);
     *switch.kept.lock() = Some("bodies".into());
     for seed in 0..BODIES {
-        // As if the process had been killed: garbage collection has to abandon the upload.
+        // Simulates a killed process, so that garbage collection has to abandon the upload.
         std::mem::forget(house.bodies.write(DOMAIN, &noise(seed, 300_000)).await.expect("taken in"));
     }
     for _ in 0..2 {

@@ -58,7 +58,7 @@ impl BodyStore {
     }
 }
 
-/// Removes what standbys have confirmed of a segment that is abandoned.
+/// Removes the standbys' confirmations for an abandoned segment.
 pub(in crate::bodies) fn forget_copies(tx: &mut Transaction, name: ObjectName) {
     if let ObjectName::Segment(segment) = name {
         tx.clear_range(keys::copies_of_segment(segment));

@@ -64,7 +64,8 @@ impl ObjectUpload {
         Ok(())
     }
 
-    /// Waits until the first part is accepted: up to then the body can still be stored elsewhere.
+    /// Sends the first part and waits until it is accepted. Until then the body can still be stored in the
+    /// metadata instead.
     async fn send_first(&mut self, sealed: &mut Vec<u8>, first: usize) -> Result<()> {
         let mut parts = self.bodies.inner.objects.begin_parts(self.name).await?;
         let head = Bytes::copy_from_slice(&sealed[..first]);
@@ -100,8 +101,8 @@ impl ObjectUpload {
         Ok(())
     }
 
-    /// Sends the rest and the footer. The object is durable when this returns. Cloudflare R2 requires that all
-    /// parts but the last have one length, and that the last one is not longer.
+    /// Sends the rest and the footer. The object is durable when this returns. Cloudflare R2 requires that
+    /// all parts but the last have the same length, and that the last one is not longer.
     pub(in crate::bodies) async fn finish(
         &mut self,
         sealed: &mut Vec<u8>,

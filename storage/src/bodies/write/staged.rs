@@ -75,8 +75,8 @@ impl StagedBody {
             tx.clear(intent);
             return Ok(());
         }
-        // The body is in pieces because the object store was unavailable: an earlier request may still create
-        // the object.
+        // The body was stored in pieces because the object store was unavailable. An earlier request may
+        // still create the object, so the upload is recorded as abandoned.
         let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
         tx.set(intent, PendingObject::Abandoned(until).encode());
         Ok(())

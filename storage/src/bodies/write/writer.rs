@@ -29,7 +29,8 @@ impl BodyStore {
         BodyWriter::new(self.clone(), domain)
     }
 
-    /// As [`Self::writer`], for a body with a known owner. The object of a long body then names it.
+    /// Like [`Self::writer`], for a body with a known owner. If the body is long, the footer of its object
+    /// lists that owner.
     pub(crate) fn writer_for(&self, domain: DomainId, owner: Owner) -> BodyWriter {
         BodyWriter { owner: Some(owner), ..self.writer(domain) }
     }
@@ -78,7 +79,7 @@ enum Sink {
     Memory,
     /// An object that holds only this body.
     Object(ObjectUpload),
-    /// Pieces in the metadata, with the number of those written.
+    /// Pieces in the metadata. The number counts the pieces written so far.
     Pieces(u32),
 }
 
@@ -105,13 +106,14 @@ impl BodyWriter {
     }
 
     /// Writes the next octets. `TooLarge` beyond [`BODY_OCTETS`]; `Unavailable` or `DiskFull` if a long body
-    /// can be stored nowhere at the moment. After an error the writer can only be dropped.
+    /// cannot be stored anywhere at the moment. After an error the writer can only be dropped.
     pub async fn write(&mut self, mut octets: &[u8]) -> Result<()> {
         self.size += octets.len() as u64;
         if self.size > BODY_OCTETS {
             return Err(Error::TooLarge(format!("body of more than {BODY_OCTETS} octets").into()));
         }
-        // The last frame is marked as such when it is sealed, so a full one waits until more octets follow.
+        // The last frame is marked as such when it is sealed, so a full frame is not sealed until more octets
+        // follow.
         while self.plain.len() + octets.len() > FRAME_OCTETS {
             let (head, rest) = octets.split_at(FRAME_OCTETS - self.plain.len());
             octets = rest;
@@ -176,7 +178,8 @@ impl BodyWriter {
             return Ok(());
         }
         let name = ObjectName::Body(self.id);
-        // Asks the circuit breaker first: stalled uploads hold the memory for which this one would wait.
+        // The circuit breaker is checked first. Otherwise this upload would wait for memory that stalled
+        // uploads hold.
         let upload = match inner.objects.allows_write() {
             true => ObjectUpload::begin(self.bodies.clone(), name).await.map(Some),
             false => Ok(None),
@@ -196,7 +199,7 @@ impl BodyWriter {
         Ok(())
     }
 
-    /// Sends what is enough for a part.
+    /// Sends the sealed octets to the sink once they fill a part, or a batch of pieces.
     async fn flush(&mut self) -> Result<()> {
         if let Sink::Object(upload) = &mut self.sink {
             let sent = upload.push(&mut self.sealed).await;

@@ -172,7 +172,8 @@ async fn replica_results_are_not_cached() {
     assert_eq!(scene.anns_name().await, "Annabel");
 }
 
-/// The log has no entry left that would invalidate a cached result.
+/// A stale result from the replica must not be cached: the change has already been applied, so no later log
+/// entry would invalidate it.
 #[tokio::test]
 async fn stale_replica_results_vanish_after_reconnect() {
     let scene = ReplicaFixture::new().await;

@@ -94,7 +94,7 @@ async fn alias_with_other_targets_does_not_expire() {
         create(&directory, &ann, at, Some(1)).await.expect("made");
     }
     directory.update_alias(&here).await.expect("changed");
-    // As an earlier release does.
+    // Change the alias as an earlier release does, without updating the record of its owner.
     let mut tx = database.begin();
     tx.set(keys::address_of(ann.domain, &elsewhere.address), AddressRecord::from(&elsewhere).encode());
     tx.commit().await.expect("committed");

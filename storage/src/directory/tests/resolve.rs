@@ -241,7 +241,7 @@ async fn relaying_domain_accepts_listed_recipients_only() {
     let listed = addresses(&["Bob@a.example", "carl@a.example", "moved@a.example"]);
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("added"), 3);
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("repeated"), 0);
-    // A mailbox that moves here takes its address with it.
+    // Creating an account replaces the relay recipient with the same address.
     account(&directory, "moved@a.example").await;
     alias(&directory, "team@a.example", &["bob@a.example", "ann@b.example"]).await;
     assert_eq!(directory.delete_relay_recipients(&domain, &listed[1..]).await.expect("removed"), 1);

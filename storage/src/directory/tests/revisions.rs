@@ -12,7 +12,7 @@ async fn one_of_competing_nodes_meets_precondition() {
     let ann = account(&first, "ann@a.example").await;
     let mut changes = Vec::new();
     for number in 0..8 {
-        // Each has a cache of its own, with the account in it.
+        // Each node has its own cache, which contains the account.
         let node = Directory::open(database.clone()).await.expect("opens");
         let seen = node.account(ann.id).await.expect("reads").expect("exists");
         assert_eq!(seen.revision(), ann.revision());

@@ -41,8 +41,8 @@ impl LastReading {
 }
 
 impl Clock {
-    /// Returns the current time from memory: a few seconds behind at most while the clock is synced. It stops
-    /// [`CLOCK_MAX_EXTRAPOLATION`] after the last sync.
+    /// Returns the current time from memory. While the clock is being synced, the result is at most a few
+    /// seconds behind. It stops advancing [`CLOCK_MAX_EXTRAPOLATION`] after the last sync.
     pub fn now(&self) -> Timestamp {
         self.inner.known.lock().time_at(Instant::now())
     }

@@ -1,14 +1,14 @@
-//! Reads and writes the stored time. The store clock starts at the wall clock time of its creation, never goes
-//! back, and never runs faster than the monotonic clocks of the processes that sync it. While no process does,
-//! it stops.
+//! Reads and writes the stored time. The store clock starts at the wall clock time of its creation, never
+//! goes back, and never runs faster than the monotonic clocks of the processes that sync it. While no process
+//! syncs it, it stops.
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `t` | the time last written |
 //!
 //! Each process extrapolates from its last reading by its monotonic clock. A sync writes that time if it is
-//! ahead of the stored one. So several processes do not add up, and time that a process did not measure is
-//! never written.
+//! ahead of the stored one. The time that several processes measure is therefore not counted twice, and time
+//! that a process did not measure is never written.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,8 +44,8 @@ impl Clock {
         Self::open_at(engine, Timestamp::now, Instant::now).await
     }
 
-    /// Creates the clock from the wall clock if the store has none. Never read the wall clock again: a wrong
-    /// one could expire data.
+    /// Creates the clock from the wall clock if the store has none. The wall clock is never read after that,
+    /// since a wrong wall clock could make data expire early.
     pub(super) async fn open_at(
         engine: Arc<dyn Engine>,
         wall: impl Fn() -> Timestamp + Sync,
@@ -60,7 +60,7 @@ impl Clock {
             write(tx, at);
             Ok(at)
         });
-        // The reading is at most as new as this moment, so the clock cannot run ahead.
+        // `since` is taken after the read has finished, so extrapolating from it cannot run ahead.
         let known = Mutex::new(LastReading { at: found.await?, since: monotonic() });
         let sync_lock = tokio::sync::Mutex::default();
         Ok(Self { inner: Arc::new(Inner { engine, known, sync_lock }) })
@@ -140,8 +140,9 @@ impl Database {
         self.unread_clock().clock().await.cloned()
     }
 
-    /// Returns how far this node's local replica is behind the store, by the stored time in both; `None` without a
-    /// replica, and while it is empty. Up to date it is a few seconds: the time is not stored more often.
+    /// Returns how far this node's local replica is behind the store, by the stored time in both; `None`
+    /// without a replica, and while it is empty. Even an up-to-date replica can show a lag of a few seconds,
+    /// because the time is stored only that often.
     pub async fn replica_lag(&self) -> Result<Option<Duration>> {
         let Some(replica) = self.local_replica() else { return Ok(None) };
         let Some(copied) = replica.get(&key()).await? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! The individual checks, one guarantee of the interface each.
+//! The individual checks. Each tests one guarantee of the interface.
 
 use std::time::{Duration, Instant};
 
@@ -362,7 +362,7 @@ async fn a_closed_engine_refuses(database: Database) {
     write(&database, &[("a", "1")]).await;
     let watch = database.begin().watch(b"a").await.expect("watches");
     database.close().await;
-    // It is polled for the first time now.
+    // The watch is first polled only after the engine has closed.
     let ended = tokio::time::timeout(Duration::from_secs(60), watch).await;
     let _ = ended.expect("closing the engine ends all watches");
     let mut tx = database.begin();

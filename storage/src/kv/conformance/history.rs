@@ -1,5 +1,5 @@
-//! Checks strict serializability with a generated history of concurrent transactions. Replayed one after the
-//! other in the order of their versionstamps, each must read what it read originally.
+//! Checks strict serializability with a generated history of concurrent transactions. When they are replayed
+//! serially in the order of their versionstamps, each transaction must read what it read originally.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ enum Step {
 #[derive(Debug)]
 struct CommittedTransaction {
     read: Version,
-    // Versionstamp of the commit. A read-only transaction follows all commits of its read version.
+    // Versionstamp of the commit. A read-only transaction is ordered after all commits of its read version.
     place: Versionstamp,
     wrote: bool,
     steps: Vec<Step>,
@@ -50,7 +50,7 @@ pub async fn check(engine: Arc<dyn Engine>, seed: u64) -> Result<usize, String> 
     check_together(&[engine], seed).await
 }
 
-/// Does the same on several engines that share one state, like the nodes of a cluster.
+/// Like [`check`], on several engines that share one state, as the nodes of a cluster do.
 pub async fn check_together(engines: &[Arc<dyn Engine>], seed: u64) -> Result<usize, String> {
     let newest = Arc::new(AtomicU64::new(0));
     let tasks: Vec<_> = (0..TASKS)

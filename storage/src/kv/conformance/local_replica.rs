@@ -16,8 +16,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Each change writes its number to all of these keys.
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
-/// Every state read is one that the database had, is not older than those read before, and the last change
-/// arrives.
+/// Checks that every state read from the replica is one that the database had, that it is not older than
+/// states read before, and that the last change arrives.
 pub(super) async fn are_states_that_were(database: Database) {
     let Some(copy) = database.local_replica() else { return };
     let begun = Arc::new(AtomicU64::new(0));
@@ -59,7 +59,7 @@ async fn all(copy: &dyn LocalReplica, pairs: usize, reverse: bool) -> Chunk {
     copy.range(KeyRange::new("a", "d"), limit).await.expect("reads")
 }
 
-/// Returns the change that produced this state, which must be complete.
+/// Returns the number of the change that produced this state. Asserts that the change was applied completely.
 fn of_one_moment(chunk: &Chunk) -> u64 {
     assert!(chunk.pairs.is_empty() || chunk.pairs.len() == KEYS.len(), "incomplete state: {chunk:?}");
     let numbers: Vec<u64> = chunk.pairs.iter().map(|(_, value)| number(Some(value))).collect();

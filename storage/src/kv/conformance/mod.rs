@@ -1,5 +1,5 @@
-//! Conformance suite of the engine interface, which every engine must pass. Failures panic with the expected
-//! result; those of a generated history name its seed.
+//! Conformance suite of the engine interface, which every engine must pass. A failed check panics and states
+//! the expected result. A failure in a generated history also names the seed.
 
 mod checks;
 pub mod history;

@@ -1,5 +1,5 @@
-//! Configuration of the engine. Builds without the engine have it too, so that they accept the same
-//! configuration file.
+//! Configuration of the engine. It is compiled even without the `foundationdb` feature, so that all builds
+//! accept the same configuration file.
 
 use std::path::PathBuf;
 

@@ -65,7 +65,8 @@ impl FoundationDbEngine {
         Ok(engine)
     }
 
-    /// Begins a native transaction that does not track its own writes: ours does.
+    /// Begins a native transaction with read-your-writes disabled, since Sterna's own transaction already
+    /// tracks its writes.
     fn begin(&self) -> Result<Transaction> {
         if self.stop.is_cancelled() {
             return Err(Error::Closed);
@@ -139,7 +140,7 @@ impl FoundationDbEngine {
         });
         let wait = async move {
             let (changed, committed) = made?;
-            // The watch remains without its transaction, which is dropped before the wait.
+            // The watch outlives its transaction, so the transaction is dropped before the wait.
             let committed = committed.await.map(drop).map_err(FdbError::from);
             let outcome = match committed {
                 Ok(()) => changed.await,
@@ -208,13 +209,14 @@ impl Engine for FoundationDbEngine {
         let stamp = transaction.get_versionstamp();
         let commit = async {
             let committed = transaction.commit().await.map_err(FdbError::from)?;
-            // The versionstamp needs the transaction, so this is dropped only afterwards.
+            // The versionstamp's future needs the transaction, so the transaction is dropped only afterwards.
             let stamp = stamp.await;
             drop(committed);
             Ok(stamp)
         };
         let stamp = errors::commit(commit).await?;
-        // The commit has succeeded. Without its versionstamp the result is unknown, never a failure.
+        // The commit has succeeded, so a missing versionstamp is reported as `CommitUnknown`, never as a
+        // failure.
         let stamp = stamp.ok().and_then(|stamp| <[u8; 10]>::try_from(&stamp[..]).ok());
         let versionstamp = Versionstamp(stamp.ok_or(Error::CommitUnknown)?);
         Ok(Committed { version: versionstamp.version(), versionstamp })

@@ -23,7 +23,8 @@ use ::foundationdb::{FdbError, FdbResult};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// Reads, up to the read timeout. Asks again while a storage server lags, so `ask` must begin a transaction of its own.
+/// Runs a read within the read timeout. Retries while a storage server lags, so `ask` must begin a new
+/// transaction each time.
 pub(super) async fn read<T, F>(mut ask: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Result<FdbResult<T>>>,

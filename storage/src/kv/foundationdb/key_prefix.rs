@@ -1,5 +1,5 @@
-//! Prefix of all keys of a cluster: its name, encoded as a string of FoundationDB's tuple layer. So no
-//! cluster's keys lie within another's, and FoundationDB's tools can display them.
+//! Prefix of all keys of a cluster: its name, encoded as a string of FoundationDB's tuple layer. With this
+//! encoding the key ranges of two clusters never overlap, and FoundationDB's tools can display the prefix.
 
 use bytes::Bytes;
 

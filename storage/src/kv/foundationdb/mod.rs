@@ -7,12 +7,12 @@
 //! Everything except the configuration needs the Cargo feature `foundationdb`, which is on by default.
 //!
 //! - **Client library:** loaded by `sterna-fdb-client` when the engine is opened; its network thread runs
-//!   until [`stop_client`]. Without FoundationDB it is not loaded.
+//!   until [`stop_client`]. With any other engine it is not loaded.
 //! - **Read versions:** the client library batches them, one request for all callers of a node.
 //! - **Reads** are snapshot reads at the version of our transaction, which tracks its own conflict ranges and
 //!   submits them with the commit.
-//! - **Unknown results:** FoundationDB's automatic idempotency is experimental and not used; operation ids
-//!   ([`crate::kv::Database::run_once`]) are.
+//! - **Unknown results:** FoundationDB's automatic idempotency is experimental and not used. Operation ids
+//!   ([`crate::kv::Database::run_once`]) are used instead.
 //! - **Timeouts:** the client library retries until a cluster responds. Here each call ends after
 //!   [`crate::limits::FOUNDATIONDB_READ_TIMEOUT`] or [`crate::limits::FOUNDATIONDB_COMMIT_TIMEOUT`].
 
@@ -29,7 +29,7 @@ mod shared_watch;
 pub use config::FoundationDbConfig;
 #[cfg(feature = "foundationdb")]
 pub use engine::FoundationDbEngine;
-/// Ends the client library's thread. The last call of a process.
+/// Stops the client library's thread. Call it last, just before the process exits.
 #[cfg(feature = "foundationdb")]
 pub use sterna_fdb_client::stop as stop_client;
 

@@ -58,7 +58,7 @@ impl SharedWatches {
     }
 }
 
-/// A share of a native watch, which is cancelled with its last share.
+/// A handle to a shared native watch. The native watch is cancelled when its last handle is dropped.
 pub(super) struct SharedWatch {
     watched: Arc<SharedWatches>,
     key: Bytes,

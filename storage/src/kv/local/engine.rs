@@ -68,8 +68,8 @@ struct Inner {
 }
 
 impl LocalEngine {
-    /// Opens the folder and recovers: reads the tree, then replays what the log has beyond it. `Unavailable`
-    /// if another process has the folder open; `Corrupt` if acknowledged data is missing.
+    /// Opens the folder and recovers: reads the tree, then replays the log entries that the tree lacks.
+    /// `Unavailable` if another process has the folder open; `Corrupt` if acknowledged data is missing.
     pub async fn open(config: LocalConfig) -> Result<Arc<Self>> {
         let opened = tokio::task::spawn_blocking(move || Self::open_blocking(config)).await;
         opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?
@@ -131,7 +131,8 @@ impl LocalEngine {
 }
 
 impl Inner {
-    /// Stops the threads, the commit thread first, because its commits may wait for a flush. Blocks.
+    /// Stops the threads and blocks until they have ended. The commit thread stops first, because its commits
+    /// may wait for a flush.
     fn stop(&self) {
         self.inbox.close();
         if let Some(pipeline) = self.pipeline.lock().take() {

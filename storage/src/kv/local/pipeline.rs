@@ -39,8 +39,8 @@ pub(super) struct CommitPipeline {
     resolver: Resolver,
     in_flight: VecDeque<InFlight>,
     next_index: u64,
-    // Error of a failed entry. The entries in flight after it fail with the same error; only then the next
-    // one is created.
+    // Error of a failed entry. The entries in flight after it fail with the same error; no new entry is
+    // created until all of them have failed.
     failed: Option<Error>,
     // A durable entry could not be applied, or the log has closed. Nothing more is accepted.
     is_stopped: bool,
@@ -131,8 +131,8 @@ impl CommitPipeline {
         let sealed = self.store.applied().sealed;
         let entry = EntryToApply { index, term: TERM, batch, position, internal_pair: None };
         let batch = self.store.apply(entry).map_err(|error| {
-            // The log has the entry, the tree only a part of it. Only a restart repairs that, by replaying
-            // the log.
+            // The entry is in the log, but only part of it was applied to the tree. Only a restart repairs
+            // that, by replaying the log.
             self.is_stopped = true;
             (self.store.on_fatal)(&io::Error::other(error));
             Error::Closed

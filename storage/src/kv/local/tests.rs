@@ -115,7 +115,8 @@ async fn commit_rejected_by_full_disk_causes_no_conflict() {
     assert_eq!(database.run(count).await.expect("commits"), committed + 1);
 }
 
-/// A copy of the folder is what a crash of the process leaves: the files as the kernel has them.
+/// Copying the folder simulates a crash of the process: the copy contains exactly what was written to the
+/// kernel.
 #[tokio::test(flavor = "multi_thread")]
 async fn folder_copied_while_running_opens() {
     let folder = tempfile::tempdir().expect("a folder");

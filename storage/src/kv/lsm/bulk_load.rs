@@ -29,7 +29,7 @@ impl BulkLoader {
         Ok(Self { tree, counter, version, memtable_octets })
     }
 
-    /// Adds pairs. The tree holds all values whatever their length, because they are not in the log.
+    /// Adds pairs. All values are stored inline in the tree, even long ones, because they are not in the log.
     pub(crate) fn add(&mut self, pairs: &[(Bytes, Bytes)]) -> Result<()> {
         let mut memtable = 0;
         for (key, value) in pairs {

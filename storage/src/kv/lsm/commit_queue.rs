@@ -21,12 +21,13 @@ struct CommitQueueState<E> {
     commits: VecDeque<PendingCommit>,
     octets: usize,
     events: VecDeque<E>,
-    // Last error of flush and of compaction. Commits fail with it while the tree waits for that task.
+    // The last error of flush, and the last error of compaction. While a write stall waits for one of these
+    // tasks, commits fail with its error.
     trouble: [Option<Error>; 2],
     is_closing: bool,
 }
 
-/// Maintenance task without which the tree cannot take more writes.
+/// A maintenance task that must keep up, or the tree cannot take more writes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Maintenance {
     Flush,
@@ -36,7 +37,7 @@ pub(crate) enum Maintenance {
 /// A transaction that waits for its commit.
 pub(crate) struct PendingCommit {
     pub(crate) commit: CommitRequest,
-    /// Whether the tree holds its values whatever their length.
+    /// Whether its values are stored inline in the tree, even long ones.
     pub(crate) inline: bool,
     pub(crate) octets: usize,
     pub(crate) done: oneshot::Sender<Result<Committed, CommitError>>,
@@ -47,7 +48,8 @@ pub(crate) struct PendingCommit {
 pub(crate) enum CommitError {
     /// Error for the caller.
     Error(Error),
-    /// This node does not resolve commits, or no longer. Nothing was changed; the leader can commit it.
+    /// This node is not the leader, or is no longer. Nothing was changed; the leader can commit the
+    /// transaction.
     NotLeader,
 }
 
@@ -92,7 +94,7 @@ impl PendingCommit {
         (Self { commit, inline: false, octets, done }, outcome)
     }
 
-    /// Sends the outcome to the caller, which may have gone.
+    /// Sends the outcome to the caller, which may have stopped waiting.
     pub(crate) fn respond(self, outcome: Result<Committed, CommitError>) {
         let _ = self.done.send(outcome);
     }
@@ -137,7 +139,7 @@ impl<E> CommitQueue<E> {
         self.filled.notify_one();
     }
 
-    /// Waits for the next action. `is_idle`: no entry is in flight, so the thread may end.
+    /// Waits for the next action. `is_idle` says that no entry is in flight, so the thread may end.
     pub(crate) fn next(
         &self,
         readiness: &ResolverState,
@@ -194,7 +196,7 @@ impl<E> CommitQueueState<E> {
     }
 }
 
-/// Returns what a transaction counts towards the queue's limit.
+/// Returns how many octets a transaction counts towards the queue's limit.
 pub(crate) fn octets_of(commit: &CommitRequest) -> usize {
     let of = |mutation: &Mutation| match mutation {
         Mutation::Set(key, value) => key.len() + value.len(),

@@ -110,7 +110,8 @@ impl ConflictWindow {
     }
 }
 
-/// Returns all keys that a versionstamped one can become, so that reads of the range around it conflict.
+/// Returns the range of all keys that a versionstamped key can become, so that reads that overlap this range
+/// conflict.
 fn stamped_range(key: &Bytes, offset: usize) -> KeyRange {
     let mut end = key[..offset].to_vec();
     end.extend_from_slice(&[0xff; 11]);

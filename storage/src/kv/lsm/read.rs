@@ -162,8 +162,8 @@ pub(crate) struct FullScan {
 const SPACE_CHECK_PAIRS: u64 = 1024;
 
 impl FullScan {
-    /// Ends the scan with `DiskFull` when less than this is free, since the log segments that it keeps may fill
-    /// the disk.
+    /// Ends the scan with `DiskFull` when less than this is free, since no log segment is deleted during the
+    /// scan and the disk could fill up.
     pub(crate) fn with_reserve(self, reserve_octets: u64) -> Self {
         Self { reserve_octets, ..self }
     }

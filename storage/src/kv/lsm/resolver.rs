@@ -1,5 +1,5 @@
 //! Resolves queued transactions: checks each for conflicts with earlier writes, including those of entries in
-//! flight, and encodes the writes of the others as one log entry.
+//! flight, and encodes the writes of the transactions without conflicts as one log entry.
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -25,8 +25,8 @@ impl Resolver {
         Self { window: ConflictWindow::new(applied), next_version: applied.0 + 1 }
     }
 
-    /// Resolves transactions in order. Returns the batch of those without conflicts, after `prefix`; `None`
-    /// if there are none.
+    /// Resolves transactions in order. Returns `prefix` followed by the batch of the transactions without
+    /// conflicts; `None` if there are none.
     pub(crate) fn resolve(
         &mut self,
         pending: Vec<PendingCommit>,
@@ -37,8 +37,8 @@ impl Resolver {
         let mut builder = WriteBatchBuilder::new(prefix, Version(self.next_version));
         let mut waiting = Vec::with_capacity(pending.len());
         for pending in pending {
-            // The caller has gone, and may have reported a failure since: this must not be committed.
-            // Relocated values (`inline`) have no caller.
+            // If the caller has stopped waiting, it may already have reported a failure, so the transaction
+            // must not be committed. Relocated values (`inline`) never have a caller.
             if !pending.inline && pending.done.is_closed() {
                 continue;
             }
@@ -63,7 +63,7 @@ impl Resolver {
 }
 
 impl Waiters {
-    /// Sends the outcome to each caller. Some may have gone, which does not change it.
+    /// Sends the outcome to each caller. Callers that have stopped waiting are ignored.
     pub(crate) fn tell(self, outcome: &Result<(), CommitError>) {
         for (version, done) in self.0 {
             let versionstamp = Versionstamp::new(version, 0);

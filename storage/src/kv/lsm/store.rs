@@ -1,9 +1,9 @@
 //! An LSM tree over the log. Applies log entries; [`super::read`] reads at versions.
 //!
 //! The sequence number of an item is its version times 16. Flush and compaction use the numbers between two
-//! versions, so that a reader sees the files from before or after them, never a mixture. Memtables are
-//! rotated only between entries, so the tree's files always hold an exact prefix of the log. Its end is
-//! stored under [`values::APPLIED`].
+//! versions, so that a reader sees the files from before or after a flush or compaction, never a mixture.
+//! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
+//! The position at which that prefix ends is stored under [`values::APPLIED`].
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -49,8 +49,8 @@ pub(crate) struct LsmStore {
     purge_limit: AtomicU64,
     // Number of running full scans. No log segment is deleted meanwhile.
     pub(super) full_scans: AtomicUsize,
-    // Oldest readable version. Locked while a reader takes its set of files, which could be freed too early
-    // otherwise.
+    // Oldest readable version. The lock is held while a reader acquires its set of files; otherwise those
+    // files could be freed too early.
     pub(super) oldest_version: RwLock<u64>,
 }
 
@@ -104,8 +104,8 @@ pub(super) fn snapshot_seqno(version: u64) -> u64 {
 
 impl LsmStore {
     /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
-    /// list, so the folder is synced first. Late readers of this process delete such tables too: if a file is
-    /// missing, opening is retried.
+    /// list, so the folder is synced first. Readers that remain from an earlier opening in this process may
+    /// be deleting such tables at the same time, so opening is retried if a file is missing.
     pub(crate) fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
@@ -192,7 +192,8 @@ impl LsmStore {
         applied.version = last;
         applied.unsealed_octets += entry.batch.len() as u64;
         self.tree.insert(values::APPLIED, encode_applied(&applied), item_seqno(last));
-        // Separated values fill the log, not the memtable. The second limit bounds what a restart replays.
+        // Separated values fill the log, not the memtable. The limit on log octets therefore also rotates the
+        // memtable, which limits how much a restart has to replay.
         let is_full =
             memtable >= self.memtable_octets || applied.unsealed_octets >= limits::MEMTABLE_LOG_OCTETS;
         if is_full {
@@ -284,9 +285,9 @@ impl LsmStore {
         self.full_scans.load(Ordering::Acquire) > 0
     }
 
-    /// Handles a failed flush or compaction, which will be retried. If its very last step failed, the folder
-    /// names a manifest that the tree does not know and would overwrite. Then the process must abort, as
-    /// after a failed sync.
+    /// Handles a failed flush or compaction, which will be retried. If only its last step failed, the file
+    /// `current` already names a new manifest that the tree in memory does not know and would overwrite. In
+    /// that case the process must abort, as after a failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join("current"));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
@@ -310,8 +311,8 @@ impl LsmStore {
         self.tree.tree_config().path.join("tables")
     }
 
-    /// Deletes the tables written by a failed compaction. `before`: the files that existed when it started.
-    /// The library would leave them until the tree is opened again.
+    /// Deletes the tables written by a failed compaction, which the library would leave until the tree is
+    /// opened again. `before` lists the files that existed when the compaction started.
     pub(crate) fn remove_orphan_tables(&self, before: &BTreeSet<u64>) -> Result<()> {
         // Tables of a running flush are not in the manifest yet either.
         let _lock = self.tree.get_flush_lock();
@@ -323,8 +324,8 @@ impl LsmStore {
         Ok(())
     }
 
-    /// Deletes the index key of a value that is no longer there. Not logged: if a crash undoes it, the next
-    /// scan repeats it.
+    /// Deletes the pointer index key of a log position that no longer holds a live value. The deletion is not
+    /// logged: if a crash undoes it, the next scan repeats it.
     pub(crate) fn delete_pointer_index(&self, position: Position) {
         self.tree.remove(values::pointer_index_key(position), item_seqno(self.latest_version()) + 1);
     }
@@ -364,7 +365,7 @@ impl LsmStore {
     }
 }
 
-/// Encodes index, version and term. The local engine used to write the first two alone.
+/// Encodes index, version and term. Older records of the local engine contain only index and version.
 pub(crate) fn encode_applied(applied: &AppliedPosition) -> [u8; 24] {
     let mut marker = [0; 24];
     marker[..8].copy_from_slice(&applied.index.to_le_bytes());

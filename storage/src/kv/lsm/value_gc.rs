@@ -19,21 +19,21 @@ use crate::wal::Position;
 
 /// Longest interval between two scans of a log segment.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(3600);
-/// Time for which segments are scanned in one pass. Memtables are not flushed meanwhile, and after a start all
-/// segments are due at once.
+/// Time limit for scanning segments in one pass. It is needed because memtables are not flushed during a
+/// pass, and after a start all segments are due at once.
 const PASS_TIME: Duration = Duration::from_millis(100);
-/// If less of a segment is live, in percent, its values are relocated to the tree.
+/// If less than this percentage of a segment is live, its values are relocated to the tree.
 const LIVE_PERCENT: u64 = 25;
 
 /// Garbage collection of separated values.
 pub(super) struct ValueGc<E> {
     store: Arc<LsmStore>,
     inbox: Arc<CommitQueue<E>>,
-    // By the segment's first index.
+    // Scan schedules, keyed by the segment's first log index.
     scans: BTreeMap<u64, SegmentScan>,
     first_interval: Duration,
     pass_time: Duration,
-    // Begin of the pass, from its first scan on.
+    // When the first scan of the current pass began.
     pass_since: Option<Instant>,
 }
 
@@ -52,7 +52,8 @@ impl<E> ValueGc<E> {
         Self { store, inbox, scans, first_interval, pass_time: PASS_TIME, pass_since: None }
     }
 
-    /// Begins a pass over the segments. Those for which it has no time are scanned in later ones.
+    /// Begins a pass over the segments. Segments that are not reached within the pass's time limit are
+    /// scanned in later passes.
     pub(super) fn begin_pass(&mut self) {
         self.pass_since = None;
     }
@@ -142,7 +143,8 @@ mod tests {
     use crate::kv::local::{LocalConfig, LocalEngine};
     use crate::kv::{Database, Transaction};
 
-    /// After a start all segments with staged bodies are due at once. Commits would wait for the flush.
+    /// After a start, all segments with staged bodies are due at once. Scanning them in one pass would delay
+    /// the flush, and so stall commits.
     #[tokio::test]
     async fn segments_are_scanned_in_several_passes() {
         let folder = tempfile::tempdir().expect("a folder");

@@ -70,7 +70,7 @@ impl TreeWorkers {
     }
 }
 
-/// The threads hold the store, which would never be dropped otherwise.
+/// Stops the threads. They hold references to the store, which would otherwise never be dropped.
 impl Drop for TreeWorkers {
     fn drop(&mut self) {
         self.stop();

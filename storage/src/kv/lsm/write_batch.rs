@@ -21,7 +21,7 @@ const FORMAT: u8 = 1;
 pub(crate) enum WriteOp {
     /// Sets a key to a value. The number is the value's offset in the batch.
     Set(Bytes, Bytes, usize),
-    /// The same, but the tree holds the value whatever its length.
+    /// Like `Set`, but the value is stored inline in the tree, even if it is long.
     SetInline(Bytes, Bytes),
     /// Deletes a key.
     Clear(Bytes),
@@ -66,7 +66,8 @@ impl WriteBatchBuilder {
         Self { out, begin: prefix.len(), transactions: 0 }
     }
 
-    /// Adds the writes of a transaction. `inline`: the tree holds its values whatever their length.
+    /// Adds the writes of a transaction. With `inline`, its values are stored in the tree even if they are
+    /// long.
     pub(crate) fn push(&mut self, mutations: &[Mutation], version: Version, inline: bool) {
         self.out.put_u32_le(mutations.len() as u32);
         for mutation in mutations {

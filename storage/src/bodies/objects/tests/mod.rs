@@ -192,7 +192,7 @@ async fn prefixes_separate_clusters_in_one_bucket() {
     assert_eq!(other_objects.size(NAME).await.expect("asked"), None);
 }
 
-/// A request costs more than a few octets, and many octets cost more than a request.
+/// Reading across a small gap is cheaper than a second request. Reading across a large gap is not.
 #[tokio::test]
 async fn only_nearby_ranges_share_one_request() {
     let (bucket, switch) = faulty();

@@ -36,7 +36,7 @@ async fn multipart_upload_completes_or_leaves_nothing() {
     objects.abort_parts(NAME, &id).await.expect("aborted");
 }
 
-/// A service that needs this long for its answers.
+/// A service that answers after a configured delay.
 #[derive(Debug, Default)]
 struct SlowService {
     inner: InMemory,

@@ -154,7 +154,7 @@ async fn waiting_watches_hold_no_transactions() {
     let mut watches = Vec::new();
     for number in 0..WATCHES {
         watches.push(tokio::spawn(engine.watch(Bytes::from(format!("k{number}")), at)));
-        // The transaction ends in the background.
+        // The watch's transaction ends in the background, so wait until another transaction can begin.
         let begun = Instant::now();
         while engine.read_version().await.is_err() {
             assert!(begun.elapsed() < Duration::from_secs(10), "{number} watches hold all transactions");
