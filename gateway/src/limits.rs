@@ -14,14 +14,16 @@ pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
-/// A search for idle connections at a full port serves one new client for this many open connections.
+/// At a full port, the result of one search for idle connections is reused for several new clients: one
+/// client per this many open connections.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
-/// Connections of an account at a listener that do not count for their source. Programs with push open one per folder, up
-/// to 50 on each device.
+/// Connections of one account at a listener that are exempt from the limit per source. Mail programs with
+/// push open one connection per folder, up to 50 on each device.
 pub const ACCOUNT_CONNECTIONS: usize = 100;
-/// Part of a source's connections that an account past that limit leaves to the other accounts there: a fifth.
+/// One fifth of a source's connections is reserved for other accounts: an account that exceeds
+/// [`ACCOUNT_CONNECTIONS`] cannot use it.
 pub const SOURCE_RESERVE_SHARE: usize = 5;
-/// Maximum length of a PROXY header, in octets: addresses take 52 at most, and load balancers add some
+/// Maximum length of a PROXY header, in octets: addresses take 52 at most, and load balancers add a few
 /// hundred.
 pub const PROXY_HEADER_OCTETS: usize = 4096;
 /// Timeout for a PROXY header. Load balancers send it as soon as they have connected; this is enough for two
@@ -32,13 +34,13 @@ pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers without PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// Clients after which a warning is logged if all of them had the same private address.
+/// Number of clients after which a warning is logged if all of them had the same private address.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read: one TLS record. The buffer is on the stack, and only while reading.
 pub const READ_CHUNK_OCTETS: usize = 16 * 1024;
 
 /// Maximum length of a message's lines without their CRLF, in octets (RFC 5322 §2.1.1). Submitted mail with
-/// longer ones is encoded.
+/// longer lines is encoded.
 pub const LINE_OCTETS: usize = 998;
 /// Maximum nesting of multiparts and attached messages; deeper parts appear as one opaque part. Real mail has
 /// fewer than ten levels; each level costs one boundary comparison per delimiter line.
@@ -54,12 +56,13 @@ pub const HEADER_FIELDS: usize = 10_000;
 pub const HEADER_ADDRESSES: usize = 10_000;
 /// Maximum parsed parameters per Content-Type or Content-Disposition field.
 pub const MIME_PARAMETERS: usize = 100;
-/// Maximum size of the encoded summary stored beside a message, in octets; a larger one is computed from the
-/// body when needed.
+/// Maximum size of the encoded summary stored beside a message, in octets; a larger summary is computed from
+/// the body when needed.
 pub const SUMMARY_OCTETS: usize = 64 * 1024;
 /// Maximum number of references to other messages that a summary keeps: the first one and the last ones.
 pub const REFERENCES: usize = 40;
-/// Longer message identifiers, in octets, are not kept: RFC 5322 §2.1.1 limits a line to 998.
+/// Maximum length of a message identifier that a summary keeps, in octets: RFC 5322 §2.1.1 limits a line to
+/// 998.
 pub const REFERENCE_OCTETS: usize = 998;
 /// Maximum length of PREVIEW, in characters (RFC 8970 §3.2).
 pub const PREVIEW_CHARACTERS: usize = 200;
@@ -69,25 +72,29 @@ pub const PREVIEW_TEXT_OCTETS: usize = 4 * 1024;
 pub const PREVIEW_HTML_OCTETS: usize = 64 * 1024;
 /// Octets of a message that a search decodes before it yields to other tasks.
 pub const SEARCH_PIECE_OCTETS: usize = 16 * 1024;
-/// Longest text of a message that the search index contains, in octets. Longer ones are searched directly.
+/// Maximum length of a message's text in the search index, in octets. Messages with more text are searched
+/// directly.
 pub const INDEXED_TEXT_OCTETS: usize = 1 << 20;
-/// Longest attachment with text for the search index, in octets: PDF, office documents and RTF.
+/// Maximum size of an attachment from which text is extracted for the search index, in octets. Applies to
+/// PDF, office documents and RTF.
 pub const DOCUMENT_OCTETS: u64 = 20 << 20;
 /// Attachments of a message that are read for the index. Each starts a process.
 pub const DOCUMENTS: usize = 50;
-/// Memory of that process, in octets. Long PDF files need about ten times their size.
+/// Memory limit of the process that reads a document, in octets. Long PDF files need about ten times their
+/// size.
 pub const DOCUMENT_MEMORY_OCTETS: u64 = 256 << 20;
-/// Processor time of that process. Usual documents take milliseconds.
+/// CPU time limit of the process that reads a document. Typical documents take milliseconds.
 pub const DOCUMENT_CPU: Duration = Duration::from_secs(10);
 /// Octets that are unpacked from an office document.
 pub const DOCUMENT_UNPACKED_OCTETS: u64 = 200 << 20;
-/// Time for all documents of a message, on a machine that is busy with more urgent work.
+/// Timeout for reading all documents of a message. It allows for a machine that is busy with more urgent
+/// work.
 pub const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// Messages that the indexer reads before it pauses.
 pub const INDEXER_BATCH_MESSAGES: usize = 64;
-/// Octets of messages that it reads ahead.
+/// Octets of messages that the indexer reads ahead.
 pub const INDEXER_BATCH_OCTETS: u64 = 512 * 1024;
-/// Mailboxes that it lists at once.
+/// Mailboxes that the indexer lists at once.
 pub const INDEXER_MAILBOXES: usize = 100;
 
 /// Maximum length of a decoded SASL response, in octets: RFC 4616 §2 requires three strings of 255 octets,
@@ -97,13 +104,13 @@ pub const SASL_RESPONSE_OCTETS: usize = 8192;
 pub const PASSWORD_OCTETS: usize = 1024;
 /// Maximum login name length, in octets: the longest address.
 pub const LOGIN_OCTETS: usize = 320;
-/// Password checks that may wait for a thread; beyond it, the last fails with a temporary error. At about 20 ms per
-/// check and core, the last one waits a few seconds.
+/// Password checks that may wait for a thread. If more arrive, the last one in the queue fails with a
+/// temporary error. At about 20 ms per check and core, a check waits a few seconds at most.
 pub const PASSWORD_CHECKS_WAITING: usize = 256;
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
 /// machine.
 pub const PASSWORD_HASH_MEMORY_KIB: u32 = 256 << 10;
-/// Maximum passes that a stored hash may require, for the same reason.
+/// Maximum passes that a stored hash may require, so that an imported hash cannot occupy a thread for long.
 pub const PASSWORD_HASH_PASSES: u32 = 16;
 /// Maximum cost of an imported bcrypt hash: 2^14 rounds take about a second.
 pub const BCRYPT_COST: u32 = 14;
@@ -111,18 +118,20 @@ pub const BCRYPT_COST: u32 = 14;
 pub const SHA_CRYPT_ROUNDS: u32 = 500_000;
 /// Maximum rounds of an imported PBKDF2 hash: about a second.
 pub const PBKDF2_ROUNDS: u32 = 2_000_000;
-/// Least time between two checks whether SCRAM works for all accounts, after changes of the directory.
+/// Minimum interval between two checks whether SCRAM works for all accounts. The check is repeated after
+/// changes of the directory.
 pub const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The same as a multiple of the time that the last check took.
+/// The interval between two SCRAM checks is also at least this multiple of the time that the last check took.
 pub const SCRAM_CHECK_SHARE: u32 = 50;
-/// How long a login waits until its imported hash is replaced. Without a quorum it continues after that.
+/// How long a login waits for its imported hash to be replaced. Without a quorum the login continues after
+/// this time.
 pub const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Concurrent connections to an LDAP directory: logins that are not cached.
+/// Concurrent connections to an LDAP directory. Only logins that are not cached need one.
 pub const LDAP_CONNECTIONS: usize = 32;
 /// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several servers may
 /// be asked.
 pub const LDAP_TIMEOUT: Duration = Duration::from_secs(8);
-/// Hashes of one LDAP entry that are verified. Each takes a thread's time.
+/// Maximum hashes of one LDAP entry that are verified. Each occupies a hashing thread.
 pub const LDAP_HASHES: usize = 4;
 /// Connections of a node to an SQL database with password hashes. A query takes about a millisecond.
 pub const SQL_CONNECTIONS: usize = 8;
@@ -130,34 +139,37 @@ pub const SQL_CONNECTIONS: usize = 8;
 pub const SQL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Concurrent requests of a node that ask an identity provider about a token.
 pub const INTROSPECTION_REQUESTS: usize = 32;
-/// How long its answer is used: a revoked token logs in for at most this time.
+/// How long an introspection response is cached: a revoked token can still log in for at most this time.
 pub const INTROSPECTION_CACHE_TTL: Duration = Duration::from_secs(60);
-/// Such answers that are cached; usual ones have less than a kilobyte.
+/// Maximum cached introspection responses; a typical one is smaller than a kilobyte.
 pub const INTROSPECTION_CACHE_ENTRIES: u64 = 10_000;
-/// Timeout for each request to an identity provider: its document, its keys, or a question about a token.
+/// Timeout for each request to an identity provider: for its discovery document, its keys, or token
+/// introspection.
 pub const IDENTITY_PROVIDER_TIMEOUT: Duration = Duration::from_secs(8);
-/// Octets of a response of an identity provider. Usual ones have a few kilobytes.
+/// Maximum size of an identity provider's response, in octets. Typical responses have a few kilobytes.
 pub const IDENTITY_PROVIDER_OCTETS: usize = 256 * 1024;
 /// Cached successful logins; a few dozen octets each.
 pub const LOGIN_CACHE_ENTRIES: u64 = 100_000;
-/// Lifetime of a cached login: clients that reconnect every few minutes cost no password hash each time.
+/// Lifetime of a cached login. The cache avoids hashing the password each time for clients that reconnect
+/// every few minutes.
 pub const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
 /// A node records a login with the same account, protocol, address and credential once in this interval.
 pub const LOGIN_RECORD_INTERVAL: Duration = Duration::from_secs(15 * 60);
-/// Logins that a node remembers for that, about 64 octets each. Beyond it the interval begins again.
+/// Logins that a node remembers in order to detect repetitions, about 64 octets each. At this limit the node
+/// forgets them all.
 pub const LOGIN_RECORDED_ENTRIES: usize = 200_000;
 /// Interval at which a node stores the recorded logins.
 pub const LOGIN_STORE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the shutdown waits for the last ones to be stored.
+/// How long the shutdown waits for the remaining logins to be stored.
 pub const LOGIN_LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Accounts whose logins wait to be stored. Logins of further ones are not recorded.
+/// Maximum accounts with logins that wait to be stored. Logins of further accounts are not recorded.
 pub const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
 /// Accounts whose logins are stored in one transaction.
 pub const LOGIN_BATCH_ACCOUNTS: usize = 200;
 /// Wrong passwords for one login from one source before that login is locked for that source.
 pub const LOGIN_FAILURES: usize = 5;
-/// The same for a source from which the login has succeeded before: the owner's typing errors must not lock
-/// out their other devices behind the same address.
+/// Replaces [`LOGIN_FAILURES`] for a source from which the login has succeeded before, so that the owner's
+/// typing errors do not lock out their other devices behind the same address.
 pub const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 /// Failed logins from one source, across all login names, before the source is locked (password spraying).
 pub const SOURCE_FAILURES: usize = 50;
@@ -165,14 +177,16 @@ pub const SOURCE_FAILURES: usize = 50;
 pub const LOGIN_LOCK: Duration = Duration::from_secs(15 * 60);
 /// How long a source counts as known after a successful login.
 pub const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// How long after its last unsuccessful login a source waits behind others for a password check. Longer than
-/// [`LOGIN_LOCK`], for attacks in which each source tries rarely.
+/// How long after its last unsuccessful login a source waits behind others for a password check. It is longer
+/// than [`LOGIN_LOCK`] in order to cover attacks in which each source tries only rarely.
 pub const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
-/// How long a node keeps 16 bits of a keyed hash of an account's last right password (`docs/decisions/0023`).
+/// How long a node keeps a password hint: 16 bits of a keyed hash of an account's last correct password
+/// (`docs/decisions/0023`).
 pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Accounts with such a hint, about 80 octets each; beyond it, the oldest is evicted.
+/// Maximum accounts with a password hint, about 80 octets each; beyond it, the oldest is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
-/// Timeout for reading an account's stored logins while password checks wait. After it the source counts as new.
+/// Timeout for reading an account's stored logins while password checks wait. After a timeout the source is
+/// treated as unknown.
 pub const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Maximum (login, source) pairs with failures kept in memory; beyond it, the oldest is evicted. An attack
 /// with 500,000 different pairs per hour needs 125,000 entries, since each is kept for [`LOGIN_LOCK`].
@@ -240,8 +254,8 @@ pub const MESSAGE_MEMORY_WHOLE_OCTETS: usize = 1024 * 1024;
 /// client gets its reply in order; beyond it the connection is closed.
 pub const OVERSIZE_READ_FACTOR: u64 = 4;
 
-/// Maximum length of a command to another server that may be sent in several lines instead, in octets with
-/// CRLF (RFC 5321 §4.5.3.1.4).
+/// Maximum length of an AUTH command to another server, in octets with CRLF (RFC 5321 §4.5.3.1.4). If the
+/// command would be longer, the initial response is sent in a line of its own.
 pub const OUTBOUND_COMMAND_OCTETS: usize = 512;
 /// Timeout for another server's reply to a command (RFC 5321 §4.5.3.2.1 to §4.5.3.2.3).
 pub const OUTBOUND_COMMAND_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -258,7 +272,7 @@ pub const MX_HOSTS: usize = 16;
 pub const HOST_ADDRESSES: usize = 8;
 /// Parallel lookups of host addresses for one domain.
 pub const DNS_PARALLEL: usize = 4;
-/// How long lookups rely on one reading of `/etc/resolv.conf`.
+/// How long the content of `/etc/resolv.conf` is used before the file is read again.
 pub const DNS_FILE_AGE: Duration = Duration::from_secs(1);
 /// Name servers of `/etc/resolv.conf` that are asked: as many as the system's resolver uses (resolv.conf(5)).
 pub const DNS_SYSTEM_SERVERS: usize = 3;
@@ -266,7 +280,7 @@ pub const DNS_SYSTEM_SERVERS: usize = 3;
 pub const DNS_SILENT_SERVER: Duration = Duration::from_secs(30);
 /// Answers in the cache of each name server; a few hundred octets each.
 pub const DNS_CACHE_ANSWERS: u64 = 16_384;
-/// Octets of the cached answers with their validation status (DNSSEC).
+/// Size of the cache of answers with their DNSSEC validation status, in octets.
 pub const DNS_VALIDATED_OCTETS: u64 = 8 * 1024 * 1024;
 /// Maximum time that an answer is cached, whatever its TTL.
 pub const DNS_CACHE_AGE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -278,11 +292,11 @@ pub const DNS_UPDATE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for the DNS lookups about an incoming message (RFC 7208 §4.6.4: at least 20 seconds). A client waits
 /// ten minutes for the reply (RFC 5321 §4.5.3.2.6).
 pub const CHECKS_TIMEOUT: Duration = Duration::from_secs(20);
-/// Time for the lookups of DMARC, which follow.
+/// Timeout for the DMARC lookups, which follow the other lookups.
 pub const DMARC_TIMEOUT: Duration = Duration::from_secs(5);
 /// Domains in From that are checked; correct mail has one.
 pub const AUTHOR_DOMAINS: usize = 4;
-/// Names of a client in DNS that are looked up.
+/// Maximum PTR names of a client that are checked by a forward lookup.
 pub const CLIENT_NAMES: usize = 3;
 /// Terms of SPF records that cause lookups, in all records of an evaluation together (RFC 7208 §4.6.4).
 pub const SPF_TERMS: usize = 10;
@@ -292,18 +306,18 @@ pub const SPF_HOSTS: usize = 10;
 pub const SPF_VOID_LOOKUPS: usize = 2;
 /// How long a DNS block list is trusted, or switched off, before it is tested again.
 pub const BLOCKLIST_TEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
-/// Interval at which lists that are switched off are checked for a due test.
+/// Interval at which a node checks whether a switched-off list is due for its next test.
 pub const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum length of a filter's reply, in octets: rspamd lists each of its rules that matches.
 pub const FILTER_REPLY_OCTETS: u64 = 1 << 20;
-/// Failures of a filter in a row after which mail no longer waits for it.
+/// Consecutive failures of a filter after which mail no longer waits for that filter.
 pub const FILTER_FAILURES: u32 = 3;
 /// Interval between test messages for a filter that is not available.
 pub const FILTER_TEST_INTERVAL: Duration = Duration::from_secs(30);
-/// Size up to which spamd scans messages, in octets: its own client skips larger ones, since they take
-/// minutes.
+/// Maximum size of a message that spamd scans, in octets. SpamAssassin's own client also skips larger
+/// messages, since they take minutes.
 pub const SPAMD_OCTETS: usize = 500 * 1024;
-/// Moves to and from Junk that wait until filters learn from them.
+/// Maximum moves to and from Junk that are queued for the filters to learn from.
 pub const LEARNING_MOVES: usize = 1000;
 /// Messages of one move that filters learn from.
 pub const LEARNED_MESSAGES: usize = 100;
@@ -311,9 +325,9 @@ pub const LEARNED_MESSAGES: usize = 100;
 pub const LEARNING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest packet of a milter, in octets. libmilter sends at most 64 KiB.
 pub const MILTER_PACKET_OCTETS: usize = 1 << 20;
-/// Octets of the body in one packet to a milter: what all of them accept.
+/// Octets of the body in one packet to a milter: the largest size that all milters accept.
 pub const MILTER_CHUNK_OCTETS: usize = 65_535;
-/// Memory that a change by a milter counts as, besides its text.
+/// Memory that is charged for each change by a milter in addition to its text, in octets.
 pub const MILTER_EDIT_OCTETS: usize = 256;
 /// Longest time that a milter may take for a message: clients wait ten minutes (RFC 5321 §4.5.3.2.6).
 pub const MILTER_MESSAGE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -350,8 +364,8 @@ pub const OUTBOUND_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 pub const STRICT_SENDER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for another server's reply to QUIT; the mail is already delivered.
 pub const OUTBOUND_QUIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A refused login is answered at the next multiple of this time, so that it does not depend on the hash: longer than
-/// nearly all password checks.
+/// The reply to a refused login is delayed to the next multiple of this interval, so that the response time
+/// does not depend on the hash. The interval is longer than nearly all password checks.
 pub const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
 /// Octets of a message that are buffered before they are sent to another server.
 pub const OUTBOUND_WRITE_OCTETS: usize = 64 * 1024;
@@ -371,8 +385,9 @@ pub const OUTBOUND_HOST_CONNECTS: usize = 2;
 pub const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a delivery to another server counts as slow. Slow deliveries may use half of the connections.
 pub const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
-/// Timeout for a delivery to another server up to the final dot, extended by the time that the message takes at
-/// [`OUTBOUND_RATE_OCTETS_PER_SECOND`]: longer than the timeouts for each reply to a transaction with one recipient.
+/// Timeout for a delivery to another server up to the final dot, extended by the time that the message takes
+/// at [`OUTBOUND_RATE_OCTETS_PER_SECOND`]. It is longer than the reply timeouts of a transaction with one
+/// recipient.
 pub const OUTBOUND_DELIVERY_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Minimum transfer rate to another server after [`OUTBOUND_DELIVERY_TIMEOUT`], in octets per second.
 pub const OUTBOUND_RATE_OCTETS_PER_SECOND: u64 = 1024;
@@ -385,11 +400,11 @@ pub const HOST_FIRST_BACKOFF: Duration = Duration::from_secs(30);
 /// Maximum backoff for a host: much less than the maximum retry backoff of a message, so that a later retry
 /// finds the host available again.
 pub const HOST_MAX_BACKOFF: Duration = Duration::from_secs(15 * 60);
-/// Files of a message that are looked at for a report.
+/// Maximum attachments of a message that are searched for a report.
 pub const REPORT_ATTACHMENTS: usize = 4;
 /// Maximum size of a file with a report, as it is sent.
 pub const REPORT_OCTETS: usize = 1 << 20;
-/// Maximum size of a report without compression.
+/// Maximum size of a report after decompression.
 pub const REPORT_UNPACKED_OCTETS: usize = 4 << 20;
 /// Maximum records of a DMARC report.
 pub const REPORT_RECORDS: usize = 20_000;
@@ -399,37 +414,39 @@ pub const REPORT_ROWS: usize = 2000;
 pub const REPORT_TEXT_OCTETS: usize = 100;
 /// Memory for parsing a report, besides the message.
 pub const REPORT_MEMORY_OCTETS: usize = 8 * REPORT_UNPACKED_OCTETS;
-/// Size of the reports about one domain that are stored within one to two hours.
+/// Maximum total size of the reports about one domain that are stored within one to two hours.
 pub const REPORTS_HOURLY_OCTETS: i64 = 4 << 20;
-/// What a report counts at least towards [`REPORTS_HOURLY_OCTETS`].
+/// A smaller report counts with this size towards [`REPORTS_HOURLY_OCTETS`].
 pub const REPORT_LEAST_OCTETS: usize = 1 << 10;
-/// Sources of messages, or results of connections, that are added up for administrators.
+/// Maximum rows in a summary of reports for administrators. A row is a source of messages or a result of
+/// connections.
 pub const REPORT_SOURCES: usize = 10_000;
-/// Reporters that are named for each of them.
+/// Maximum reporters that are named in each row of a summary.
 pub const REPORT_REPORTERS: usize = 20;
 /// How often a node stores what it has observed about other domains, and looks for reports that are due.
 pub const OBSERVATIONS_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Different observations that a node counts in this time; further ones are not reported.
+/// Distinct observations that a node counts within [`OBSERVATIONS_INTERVAL`]; further ones are not reported.
 pub const OBSERVED_ROWS: usize = 10_000;
 /// DKIM signatures of a message that a report names.
 pub const OBSERVED_SIGNATURES: usize = 4;
 /// Observations in one stored record: each has at most 1.6 kB.
 pub const OBSERVATION_ROWS: usize = 40;
-/// Such records in one transaction.
+/// Records of observations that are stored in one transaction.
 pub const OBSERVATIONS_BATCH: usize = 50;
-/// How long delivery of a report is tried at most: the next one comes a day later.
+/// Maximum time for which delivery of a report is retried, since the next report follows a day later.
 pub const REPORT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// Addresses that get the same report.
 pub const REPORT_ADDRESSES: usize = 4;
-/// Messages of an account that the filters call spam or malware within one to two hours, after which it cannot send.
+/// An account cannot send once the filters have found spam or malware in this many of its messages within one
+/// to two hours.
 pub const OUTGOING_SPAM: i64 = 5;
-/// How long DANE stays off if the name servers do not validate answers, until they are asked again.
+/// If the name servers do not validate DNSSEC, DANE stays off for this time before they are probed again.
 pub const DANE_PROBE_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Timeout for a lookup that must be signed, at one name server.
+/// Timeout for a DNSSEC-validated lookup at one name server.
 pub const DNS_SECURE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum backoff of mail for the server that has the mailboxes of a domain.
+/// Maximum backoff of mail for a mailbox server: the server that has the mailboxes of a relay domain.
 pub const MAILBOX_SERVER_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
-/// How long such mail is retried at least.
+/// Minimum time for which mail for a mailbox server is retried.
 pub const MAILBOX_SERVER_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// How long incomplete delivery attempts per address are remembered: longer than the maximum retry backoff of
 /// a message.
@@ -443,7 +460,8 @@ pub const TLS_SUCCESS_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 pub const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 /// Entries that the queue worker claims at once.
 pub const QUEUE_CLAIMS: usize = 64;
-/// New entries that are claimed for the worker of their node, and that it has not begun. Further ones wait for any node.
+/// New entries that are already claimed for their node's worker and wait for it to start them. Further
+/// entries stay unclaimed, so that any node can take them.
 pub const QUEUE_HANDED_OVER: usize = 128;
 /// Backoff of the queue worker after a storage error.
 pub const QUEUE_BACKOFF: Duration = Duration::from_secs(1);
@@ -456,24 +474,26 @@ pub const QUEUE_CLAIM_BACKOFF: Duration = Duration::from_secs(5);
 pub const QUEUE_MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Minimum backoff of a queue entry while its destination has too many waiting deliveries.
 pub const DESTINATION_BUSY_BACKOFF: Duration = Duration::from_secs(5);
-/// Maximum backoff of such an entry.
+/// Maximum backoff of a queue entry while its destination has too many waiting deliveries.
 pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 /// First pause after a provider has asked for less mail. It doubles each time.
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
-/// Longest such pause.
+/// Maximum pause after a provider has asked for less mail.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// Messages that it accepts on each connection before it gets one connection more.
+/// Messages per allowed connection that a limited provider must accept before one more connection is allowed.
 pub const PROVIDER_ACCEPTED: usize = 10;
-/// Deliveries of one sender that a node has in progress. Further ones are bulk mail, and wait for other mail.
+/// Deliveries of one sender that a node treats as personal mail at a time. Further deliveries count as bulk
+/// mail, which yields to other mail.
 pub const BULK_SENDER_DELIVERIES: usize = 20;
 /// A message with more recipients is bulk mail.
 pub const BULK_RECIPIENTS: usize = 50;
 /// Assumed time between two deliveries to a destination before it is measured.
 pub const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
-/// Maximum time between two deliveries to a destination that counts for the backoff of further ones.
+/// Upper limit for the measured time between two deliveries to a destination. The backoff of deliveries to a
+/// busy destination is computed from that time.
 pub const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
-/// How long the reply to a message waits in a backup region for the primary one to have it. The message is durable
-/// already.
+/// How long a backup region delays its reply to a message while it hands the message over to the primary
+/// region. The message is already durable.
 pub const HAND_OVER_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the primary region recognizes a message that was handed over before: longer than a backup region holds
 /// mail.
@@ -482,22 +502,23 @@ pub const HAND_OVER_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60)
 pub const HAND_OVERS_PARALLEL: usize = 64;
 /// Held messages that are listed at once.
 pub const HAND_OVER_BATCH: usize = 512;
-/// Messages that the primary region may postpone, as it has no space for them, before a backup region waits with
-/// all.
+/// Messages that the primary region may postpone for lack of space before a backup region stops its current
+/// round of hand-overs.
 pub const HAND_OVERS_POSTPONED: usize = 16;
-/// Interval at which a backup region probes the primary one while that does not answer.
+/// Interval at which a backup region probes the primary region while the primary region does not answer.
 pub const PRIMARY_PROBE_INTERVAL: Duration = Duration::from_secs(10);
-/// Timeout of that probe.
+/// Timeout for a probe of the primary region.
 pub const PRIMARY_PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout of a backup region for the quota of a recipient. Afterwards the recipient is accepted.
+/// How long a backup region waits for the primary region to check a recipient's quota. After a timeout the
+/// recipient is accepted.
 pub const PRIMARY_QUOTA_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval at which a backup region looks for held mail that was postponed.
 pub const HELD_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// Destinations of one message that are tried in parallel.
 pub const QUEUE_GROUPS_PARALLEL: usize = 8;
 
-/// Maximum length of a Sieve script, in octets: fits into a record of the directory. Scripts of mail programs
-/// have a few kilobytes.
+/// Maximum length of a Sieve script, in octets, so that it fits into a record of the directory. Scripts of
+/// mail programs have a few kilobytes.
 pub const SIEVE_SCRIPT_OCTETS: usize = 60 * 1024;
 /// Maximum nesting of blocks and tests in a Sieve script; RFC 5228 §2.10.5 requires 15.
 pub const SIEVE_NESTING: usize = 32;
@@ -522,37 +543,44 @@ pub const SIEVE_HEADER_EDITS: usize = 64;
 /// Values that a `:list` test of a Sieve script looks up; the rest is ignored. A message may have thousands of
 /// recipients.
 pub const SIEVE_LIST_VALUES: usize = 100;
-/// Included scripts, `duplicate` and `:list` tests that one run of a Sieve script may look up.
+/// Maximum lookups in one run of a Sieve script: included scripts, `duplicate` tests and `:list` tests.
 pub const SIEVE_QUESTIONS: usize = 64;
-/// Members of a group that are read at once, and recipients of a queue entry for them.
+/// Members of a group that are read at once. It is also the maximum number of recipients in a queue entry for
+/// members.
 pub const GROUP_PAGE: usize = 500;
-/// Members of a mailing list in one queue entry. Its state is written after each delivery, and each member has one.
+/// Members of a mailing list in one queue entry. The number is small because each member gets a separate
+/// delivery, and the entry is rewritten after each delivery.
 pub const LIST_ENTRY_RECIPIENTS: usize = 50;
-/// Local recipients of a message with scripts to run; the others get it in INBOX.
+/// Maximum recipients of a message for which scripts are run. Further recipients get the message in INBOX.
 pub const FILTERED_RECIPIENTS: usize = 2_000;
-/// Octets of an envelope for what scripts decide: it must fit into its queue entry with all recipients.
+/// Space in an envelope for the results of scripts, in octets. The envelope must fit into its queue entry
+/// together with all recipients.
 pub const FILING_OCTETS: usize = 16 * 1024;
 /// Days for which reports on forwarded mail are accepted.
 pub const RETURN_PATH_DAYS: i64 = 30;
 /// Addresses of a message that are compared with those of an account before an automatic reply.
 pub const REPLY_ADDRESSES: usize = 100;
 
-/// Longest detail of a step in the message trace, in octets: a long reply of another server.
+/// Maximum length of a step's detail in the message trace, in octets: enough for a long reply of another
+/// server.
 pub const TRACE_DETAIL_OCTETS: usize = 600;
-/// Longest envelope that one copy for an archive names, in octets. Further recipients are in further copies.
+/// Maximum length of the envelope fields in one journal copy for an archive, in octets. Recipients that do
+/// not fit are listed in further copies.
 pub const JOURNAL_HEADER_OCTETS: usize = 32 * 1024;
-/// Recipients that the message trace lists for a message. It finds the message by further ones too.
+/// Recipients that the message trace lists for a message. A search by any further recipient still finds the
+/// message.
 pub const TRACE_RECIPIENTS: usize = 50;
-/// Steps of the message trace that may wait in memory, in octets: some thousand messages while the store is
-/// unavailable.
+/// Memory for steps of the message trace that wait to be stored, in octets: enough for a few thousand
+/// messages while the store is unavailable.
 pub const TRACE_PENDING_OCTETS: usize = 8 << 20;
 /// Interval at which recorded steps are stored. A crash loses those of the last interval.
 pub const TRACE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum backoff while they cannot be stored.
+/// Maximum backoff while the recorded steps cannot be stored.
 pub const TRACE_MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Timeout for storing the last steps at shutdown.
 pub const TRACE_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Refusals of one source that are recorded in full within [`TRACE_REFUSALS_WINDOW`]; later every hundredth.
+/// Refusals of one source that are all recorded within [`TRACE_REFUSALS_WINDOW`]. Beyond this number, only
+/// every hundredth refusal is recorded.
 pub const TRACE_REFUSALS_PER_SOURCE: u32 = 20;
 /// See [`TRACE_REFUSALS_PER_SOURCE`].
 pub const TRACE_REFUSALS_WINDOW: Duration = Duration::from_secs(10 * 60);
@@ -568,13 +596,14 @@ pub const RULE_AUTHORS: usize = 100;
 
 /// Score from which mail is suspicious enough for greylisting, in tenths: an SPF failure, or two weaker signals.
 pub const GREYLIST_SCORE_TENTHS: u32 = 20;
-/// How long a greylisted client must wait. Senders of spam do not come back at all, others after minutes.
+/// How long a greylisted client must wait. Senders of spam do not retry at all; other senders retry after
+/// some minutes.
 pub const GREYLIST_DELAY: Duration = Duration::from_secs(60);
-/// How long a greylisted client may take until it sends the message again.
+/// Time within which a greylisted client must send the message again.
 pub const GREYLIST_RETRY_WITHIN: Duration = Duration::from_secs(2 * 24 * 60 * 60);
-/// How long a client that has done so is not greylisted again.
+/// How long a client that has retried in time is exempt from greylisting.
 pub const GREYLIST_PASSED: Duration = Duration::from_secs(35 * 24 * 60 * 60);
-/// Timeout for reading the greylist. After it the message is accepted.
+/// Timeout for reading the greylist. After a timeout the message is accepted.
 pub const GREYLIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Clients, networks or senders that a node counts for one limit. Each takes about 300 octets; the least frequent ones
@@ -587,9 +616,9 @@ pub const COUNTS_SHARED: usize = 1_000;
 
 /// Timeout for fetching an MTA-STS policy (RFC 8461 §3.3).
 pub const STS_FETCH_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for the connection to one address of its host.
+/// Timeout for connecting to one address of an MTA-STS policy host.
 pub const STS_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Addresses of its host that are tried.
+/// Addresses of an MTA-STS policy host that are tried.
 pub const STS_ADDRESSES: usize = 4;
 /// Maximum length of a policy, in octets (RFC 8461 §3.3).
 pub const STS_POLICY_OCTETS: usize = 64 * 1024;

@@ -1,5 +1,5 @@
 //! Metrics of mail, logins and commands. They are recorded through the facade `metrics`, which drops them if
-//! the process has no recorder. Labels have fixed values: none ever contains text of a client.
+//! the process has no recorder. Labels have fixed values and never contain text from a client.
 
 use std::time::Duration;
 
@@ -159,7 +159,7 @@ pub(crate) fn delivered(target: &DeliveryTarget) {
     count_delivery(target, "delivered");
 }
 
-/// Counts a failed attempt for one recipient. It is repeated if the failure is temporary.
+/// Counts a failed attempt for one recipient. The attempt is retried if the failure is temporary.
 pub(crate) fn not_delivered(target: &DeliveryTarget, is_temporary: bool) {
     count_delivery(target, if is_temporary { "deferred" } else { "bounced" });
 }

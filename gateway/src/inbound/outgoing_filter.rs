@@ -1,5 +1,5 @@
-//! Filters the mail that accounts submit. An account that repeatedly sends spam, as after its password was stolen, may
-//! send nothing for a while, and its queued mail is put on hold.
+//! Filters the mail that accounts submit. If an account repeatedly sends spam, for example because its
+//! password was stolen, it cannot send for a while, and its queued mail is put on hold.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ pub struct OutgoingFilter {
 }
 
 impl OutgoingFilter {
-    /// Returns `None` if the settings do not ask for it. `host` is this server's name.
+    /// Returns `None` if the settings do not enable filtering of outgoing mail. `host` is this server's name.
     pub fn new(config: &FiltersConfig, host: &DomainName) -> Option<Self> {
         config.outgoing.then(|| Self { filters: Arc::new(Filters::new(config)), host: host.to_string() })
     }
@@ -45,8 +45,8 @@ impl OutgoingFilter {
     ///
     /// # Errors
     ///
-    /// The reply to the client: `550` for spam and malware, `450` to accounts that have sent too much of it, `451` if a
-    /// filter asks for a delay.
+    /// The reply to the client: `550` for spam and malware, `450` to accounts that have sent too many such
+    /// messages, `451` if a filter asks for a delay.
     pub(super) async fn check(
         &self,
         acceptor: &Acceptor,
@@ -65,8 +65,9 @@ impl OutgoingFilter {
         let (id, login) = (intake.id, &account.address);
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "spam or malware of an account refused");
         metrics::outgoing_spam();
-        // The message is refused in any case, so an unknown result does not matter. Messages that were scanned at the same
-        // time may get here too: holding the queue again does no harm.
+        // The message is refused in any case, so it does not matter if the counter cannot be updated. Several
+        // messages that were scanned at the same time may each reach the limit. That is harmless, because
+        // they only put the account's mail on hold again.
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {
@@ -78,7 +79,7 @@ impl OutgoingFilter {
         Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
     }
 
-    /// Returns what speaks against the message, for people.
+    /// Scans the message. Returns a human-readable reason to refuse it, if there is one.
     async fn scan(
         &self,
         peer: &Peer,
@@ -114,15 +115,15 @@ impl OutgoingFilter {
     }
 }
 
-/// Returns the counter of an account. A new password starts a new one, so that its owner can send again. The label is part
-/// of stored keys: do not rename it.
+/// Returns the id of the account's spam counter. A new password starts a new counter, so that the owner can
+/// send again. The label is part of stored keys: do not rename it.
 fn counter(account: &Account) -> OperationId {
     let password = account.password_hash.as_ref().map(|hash| hash.expose().as_bytes()).unwrap_or_default();
     let (id, epoch) = (account.id.0.to_be_bytes(), account.session_epoch.to_be_bytes());
     OperationId::derived(&[b"spam of account", &id, &epoch, password])
 }
 
-/// Returns a name of malware as it may appear in a reply.
+/// Returns the name of the malware in a form that is safe to put in a reply.
 fn printable(name: &str) -> String {
     name.chars().filter(char::is_ascii_graphic).take(100).collect()
 }

@@ -1,5 +1,5 @@
-//! Limits how many unknown recipients a client may try, on all nodes together, against the harvesting of
-//! addresses. Recipients that exist count against it, so that large senders with some outdated
+//! Prevents address harvesting by limiting how many unknown recipients a client may try, across all nodes.
+//! Each recipient that exists is subtracted from the count, so that large senders with some outdated
 //! addresses never reach the limit.
 
 use std::net::IpAddr;
@@ -14,14 +14,14 @@ use crate::net::source_key;
 /// Counts unknown recipients by client. Clones share the counts.
 #[derive(Clone)]
 pub struct ProbingLimit {
-    /// Unknown recipients above which a client must wait; 0 means no limit.
+    /// Number of unknown recipients at which a client must wait; 0 means no limit.
     limit: u32,
-    /// Unknown recipients of each client, less those that exist.
+    /// For each client, the number of unknown recipients minus the number of existing ones.
     sources: SharedCounts<IpAddr>,
 }
 
 impl ProbingLimit {
-    /// Creates a limit without counts.
+    /// Creates a limit with all counts at zero.
     pub fn new(limit: u32) -> Self {
         // The label is part of stored keys: do not rename it.
         let id =
@@ -41,7 +41,7 @@ impl ProbingLimit {
         let count = match is_unknown {
             _ if self.limit == 0 => return false,
             true => self.sources.entry(key),
-            // Only counts against unknown recipients, so most clients need no entry.
+            // An existing recipient only lowers an existing count, so most clients need no entry.
             false => match self.sources.find(&key) {
                 Some(count) => count,
                 None => return false,
@@ -74,7 +74,7 @@ mod tests {
         for node in &nodes {
             for _ in 0..6 {
                 assert!(!node.record(prober, true));
-                // A sender with as many existing recipients.
+                // This sender has as many existing recipients as unknown ones.
                 node.record(sender, true);
                 node.record(sender, false);
             }
@@ -82,7 +82,7 @@ mod tests {
             node.sources.share_once(&counters).await.expect("shared");
         }
         assert!(nodes[1].is_reached(prober) && !nodes[1].is_reached(sender));
-        // The other node learns it with its next count.
+        // The other node reads the total when it next shares a change of this count.
         nodes[0].record(prober, true);
         nodes[0].sources.share_once(&counters).await.expect("shared");
         assert!(nodes[0].is_reached(prober));

@@ -1,5 +1,5 @@
-//! Limits the messages that other servers may send in each hour of the clock, on all nodes together: by client, network,
-//! sender and sender's domain.
+//! Limits how many messages other servers may send in each clock hour, across all nodes. There are limits per
+//! client, network, sender and sender domain.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -23,7 +23,8 @@ pub struct RateLimits {
     limits: Vec<Limit>,
 }
 
-/// One limit. Each has its own memory, so that many senders do not evict the count of their client.
+/// One limit. Each limit has its own cache of counts, so that the counts of many senders cannot evict the
+/// count of their client.
 #[derive(Clone)]
 struct Limit {
     scope: Scope,
@@ -45,12 +46,12 @@ enum Scope {
 pub(super) struct Source<'a> {
     pub(super) client: IpAddr,
     pub(super) sender: &'a ReversePath,
-    /// By the store's clock.
+    /// Current time by the store clock.
     pub(super) now: Timestamp,
 }
 
 impl Scope {
-    /// Returns the name of its setting. It is part of stored keys: do not rename it.
+    /// Returns the name of the setting for this scope. The name is part of stored keys: do not rename it.
     fn name(self) -> &'static str {
         match self {
             Self::Client => "client",
@@ -60,8 +61,9 @@ impl Scope {
         }
     }
 
-    /// Returns the key under which a message counts; `None` if the limit is about a sender and there is none. A sender
-    /// that is not confirmed counts only for the client's network: a forger must not use up the true sender's limit.
+    /// Returns the key under which a message is counted; `None` if the limit applies to senders and the
+    /// message has the null sender. An unconfirmed sender is counted separately for each client network, so
+    /// that a forger cannot use up the real sender's limit.
     fn key(self, source: Source<'_>, is_sender_confirmed: bool) -> Option<OperationId> {
         let Source { client, sender, now } = source;
         let network = || network_key(client).to_string();
@@ -84,7 +86,7 @@ impl Scope {
 }
 
 impl RateLimits {
-    /// Creates the limits without counts.
+    /// Creates the limits with all counts at zero.
     pub fn new(config: &MessagesPerHour) -> Self {
         let all = [
             (Scope::Client, config.client),
@@ -105,7 +107,8 @@ impl RateLimits {
     /// Refuses a further message with `450 4.7.1` if a limit is reached.
     pub(super) fn check(&self, source: Source<'_>) -> Result<(), Reply> {
         let is_reached = |limit: &&Limit| {
-            // Whether the sender is confirmed is known only after the message.
+            // Whether the sender is confirmed is known only after the message has arrived, so check both
+            // keys.
             let keys =
                 [true, false].into_iter().filter_map(|is_confirmed| limit.scope.key(source, is_confirmed));
             keys.filter_map(|key| limit.counts.find(&key)).any(|count| count.value() >= limit.messages.into())

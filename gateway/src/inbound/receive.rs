@@ -33,7 +33,7 @@ use crate::smtp::session::{ReceivedMessage, Transaction};
 const TOO_MANY_HOPS: Reply =
     Reply::new(554, EnhancedCode(5, 4, 6), "Too many hops: the message goes in circles");
 
-/// Reply to a message that an address here has sent on before.
+/// Reply to a message that a local address has already forwarded once.
 const FORWARDING_LOOP: Reply =
     Reply::new(554, EnhancedCode(5, 4, 6), "Forwarding loop: this address has sent the message on before");
 
@@ -73,8 +73,8 @@ pub struct PendingMessage {
 impl PendingMessage {
     /// Assigns queue id and time of arrival to a message that was just received.
     ///
-    /// If the first line begins with white space, it would continue this server's own trace fields. So everything
-    /// becomes body text.
+    /// If the first line begins with white space, it would continue this server's own trace fields. In that
+    /// case an empty line is put in front, which turns the whole message into body text.
     pub fn new(mut incoming: ReceivedMessage<Admission>, memory: Reservation) -> Self {
         if matches!(incoming.message.first(), Some(b' ' | b'\t')) {
             incoming.message.splice(..0, *b"\r\n");
@@ -95,7 +95,7 @@ impl PendingMessage {
     }
 
     /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok` this server is
-    /// responsible for it. A backup region runs no scripts, which need the mail store.
+    /// responsible for it. A backup region runs no scripts, because they need the mail store.
     pub async fn accept(
         mut self,
         resolver: &RecipientResolver,
@@ -107,7 +107,7 @@ impl PendingMessage {
             return Err(storage_reply::TRY_AGAIN);
         }
         let (id, submitter, sent_as) = (self.id, self.submitter, self.sent_as.clone());
-        // The primary region does this for what a backup region has accepted.
+        // Mail that a backup region accepts is journaled later, by the primary region.
         let journal = match acceptor {
             Acceptor::Deliverer(_) => self.journal(resolver).await?,
             _ => Journal::default(),
@@ -168,7 +168,7 @@ impl PendingMessage {
         if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
     }
 
-    /// Applies the result of the checks to the recipients that forward.
+    /// Restricts forwarding to other systems if the message is junk or would fail DMARC there.
     fn restrict_forwards(&mut self) -> RestrictedForwards {
         let mut restricted = RestrictedForwards::default();
         let Some(judged) = &self.judged else { return restricted };
@@ -218,7 +218,7 @@ impl PendingMessage {
             body,
             smtp_utf8,
             return_content: match sender_tls {
-                // The report may travel less protected (RFC 8689 §5).
+                // A DSN may travel without REQUIRETLS, so it returns only the header (RFC 8689 §5).
                 SenderTls::Required => Some(DsnReturn::Headers),
                 _ => parameters.return_content,
             },
@@ -286,7 +286,8 @@ impl PendingMessage {
     }
 }
 
-/// Returns the number of recipients at other systems, without those to which an address here sends its mail on.
+/// Returns the number of recipients at other systems. Targets of forwarding by a local address are not
+/// counted.
 fn remote_recipients(envelope: &Envelope) -> u32 {
     let is_remote = |at: &usize| {
         envelope.recipients[*at].target == DeliveryTarget::Remote && envelope.forwarded_by(*at).is_none()
@@ -309,7 +310,8 @@ fn tls_text(peer: &Peer) -> Option<String> {
     peer.tls.as_ref().map(|tls| format!("{} {}", tls.version, tls.cipher))
 }
 
-/// Returns what the sender asks of TLS. The field in the header counts only without REQUIRETLS (RFC 8689 §4.1).
+/// Returns the sender's TLS requirement. The `TLS-Required` header field is ignored if MAIL had the
+/// REQUIRETLS parameter (RFC 8689 §4.1).
 fn sender_tls(parameters: &MailParameters, message: &[u8]) -> SenderTls {
     let section = &message[..header::length(message)];
     let is_no = |field: header::Field<'_>| {

@@ -151,8 +151,9 @@ impl RecipientResolver {
         Ok(self.directory.domain(name).await.map_err(lookup_failed)?.is_some())
     }
 
-    /// Returns whether it is postmaster, abuse or mailer-daemon at this server's host name. People write
-    /// there because the server greets with that name and sends its DSNs from it (RFC 5321 §4.5.1, RFC 2142).
+    /// Returns whether the address is postmaster, abuse or mailer-daemon at this server's host name. People
+    /// write there because the server greets with that name and sends its DSNs from it (RFC 5321 §4.5.1,
+    /// RFC 2142).
     fn is_host_role_address(&self, mailbox: &SmtpAddress) -> bool {
         let local = mailbox.local_part();
         let at_host = matches!(mailbox.domain(), MailDomain::Name(name) if *name == self.host);
@@ -194,8 +195,8 @@ impl RecipientResolver {
         }
     }
 
-    /// Rejects only if every account is over quota. One with free quota suffices; the others may then exceed
-    /// theirs.
+    /// Rejects the recipient only if all of its accounts are over quota. If one account has free quota, the
+    /// message is accepted, and the other accounts may exceed their quota.
     async fn check_quota(&self, accounts: &[Arc<Account>], size_octets: u64) -> Result<(), Reply> {
         let mut refusal = None;
         for account in accounts {

@@ -1,4 +1,5 @@
-//! The address for reports of other mail systems, which every domain has. Its mail is read on arrival and not delivered.
+//! The address at which each domain receives reports from other mail systems. Mail to this address is parsed
+//! on arrival and is not delivered to a mailbox.
 
 use bytes::Bytes;
 use sterna_storage::types::QueueId;
@@ -15,14 +16,15 @@ use crate::smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
 
 const NO_REPORT: Reply =
     Reply::new(554, EnhancedCode(5, 6, 0), "This address only accepts DMARC and TLS reports, and found none");
-/// Temporary, since a failed DNS lookup may be the reason.
+/// Reply to a report with an unconfirmed author. It is temporary, since a failed DNS lookup may be the cause.
 const UNCONFIRMED: Reply =
     Reply::new(450, EnhancedCode(4, 7, 1), "Reports need a domain in From that SPF or DKIM confirms");
 const SEPARATELY: Reply =
     Reply::new(452, EnhancedCode(4, 5, 3), "The address for reports must be the only recipient");
 
-/// Accepts the address for reports about a domain, unless an account or alias has it. It must be the only recipient: its
-/// mail ends here, and a single reply cannot say what becomes of both.
+/// Accepts a domain's report address as a recipient, unless an account or alias uses that address. It must be
+/// the only recipient: a report is not delivered, and a single reply cannot give the results of both the
+/// report and a delivery.
 pub(super) async fn admit(
     recipients: &RecipientResolver,
     acceptor: &Acceptor,
@@ -48,7 +50,7 @@ pub(super) async fn admit(
     if !accepted.is_empty() {
         return Err(SEPARATELY);
     }
-    // A backup region has no store for them.
+    // A backup region has no store for reports.
     if acceptor.database().is_none() {
         return Err(TRY_AGAIN);
     }
@@ -57,18 +59,19 @@ pub(super) async fn admit(
     Ok(Some(Admission { wanted, domain: Some(domain.id) }))
 }
 
-/// Returns whether a message is for the address for reports.
+/// Returns whether a message is sent to the report address.
 pub(super) fn receives(transaction: &Transaction<Admission>) -> bool {
     transaction.recipients.iter().any(is_report)
 }
 
-/// Returns whether [`admit`] has accepted the recipient: all others lead somewhere.
+/// Returns whether [`admit`] has accepted the recipient. Every other recipient resolves to an account or a
+/// remote address.
 fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
     let wanted = &recipient.admission.wanted;
     wanted.accounts.is_empty() && wanted.remote_addresses.is_empty()
 }
 
-/// Stores the report in a message.
+/// Stores the report that a message contains.
 pub(super) async fn store(acceptor: &Acceptor, mut intake: PendingMessage) -> Result<QueueId, Reply> {
     let domain = intake.incoming.transaction.recipients.first().and_then(|one| one.admission.domain);
     let (Some(database), Some(domain)) = (acceptor.database(), domain) else { return Err(TRY_AGAIN) };

@@ -1,5 +1,6 @@
-//! Checks that an account sends only from its own addresses and aliases, in the envelope and in the header, or from those
-//! of a shared mailbox if it has the right `p` on its INBOX (RFC 4314 §2.1), or of a group that allows it.
+//! Checks the sender addresses in the envelope and in the header. An account may send from its own addresses
+//! and aliases, from those of a shared mailbox if it has the `p` right on that mailbox's INBOX
+//! (RFC 4314 §2.1), and from the address of a group that allows it.
 
 use std::sync::Arc;
 
@@ -19,14 +20,15 @@ const NOT_YOUR_FROM: Reply = Reply::new(550, E(5, 7, 1), "From or Sender is none
 const BAD_FROM: Reply =
     Reply::new(554, E(5, 6, 0), "A message has one From and at most one Sender (RFC 5322 3.6)");
 
-/// Reply to a header beyond the limits: the part that is not parsed could contain another From.
+/// Reply to a header that exceeds the parser's limits. It is refused because the unparsed part could contain
+/// another From field.
 const LONG_HEADER: Reply =
     Reply::new(554, E(5, 6, 0), "The header is too long: at most 1 MiB and 10000 fields are accepted");
 
 /// An account that sends mail.
 pub(super) struct Sender<'a> {
     pub(super) directory: &'a Directory,
-    /// Knows the members of shared mailboxes.
+    /// The mail store, for looking up the account's rights on shared mailboxes.
     pub(super) mail: Option<&'a MailStore>,
     pub(super) account: &'a Account,
 }
@@ -85,8 +87,8 @@ pub(super) async fn check_envelope_sender(account: Sender<'_>, sender: &ReverseP
     }
 }
 
-/// Checks that all addresses in From and Sender belong to the account; in mail that is sent again ("redirected"),
-/// those in Resent-From and Resent-Sender (RFC 5322 §3.6.6).
+/// Checks that all addresses in From and Sender belong to the account. For resent ("redirected") mail it
+/// checks Resent-From and Resent-Sender instead (RFC 5322 §3.6.6).
 pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<Author, Reply> {
     let section = &message[..header::length(message)];
     if header::exceeds_limits(section) {

@@ -1,5 +1,5 @@
-//! Files a copy of mail that a member sends in the name of a shared mailbox in that mailbox's Sent, so that the whole team
-//! has it.
+//! When a member sends mail in the name of a shared mailbox, files a copy in the Sent folder of that mailbox,
+//! so that the whole team can see it.
 
 use sterna_storage::Result;
 use sterna_storage::directory::Account;
@@ -11,7 +11,8 @@ use crate::deliver::filing::{FiledCopy, Filing};
 use crate::smtp::codec::SmtpAddress;
 use crate::smtp::codec::parameter::Notify;
 
-/// Adds the copy to a message after its scripts have run. `due` is the time from which recipients are due.
+/// Adds the Sent copy to a message after its scripts have run. `due` is the time at which delivery to the
+/// recipients becomes due.
 pub(super) async fn add(
     envelope: &mut Envelope,
     mail: &MailStore,

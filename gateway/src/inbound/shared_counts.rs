@@ -24,9 +24,9 @@ pub(super) struct SharedCounts<K> {
 /// The count of one key.
 #[derive(Default)]
 pub(super) struct Count {
-    /// On all nodes, as last read.
+    /// The total of all nodes, as last read from the store.
     total: AtomicI64,
-    /// Counted here since then.
+    /// What this node has counted since `total` was read.
     added: AtomicI64,
 }
 
@@ -41,7 +41,7 @@ impl Count {
 }
 
 impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
-    /// Creates counts that this node forgets `life` after their first change.
+    /// Creates empty counts. This node forgets each count when `life` has passed since its first change.
     pub(super) fn new(life: Duration, stored_id: fn(&K) -> OperationId) -> Self {
         Self {
             counts: Cache::builder().max_capacity(limits::COUNTED_KEYS).time_to_live(life).build(),
@@ -80,7 +80,8 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
             ((self.stored_id)(key), count.added.load(Ordering::Relaxed))
         };
         let changes: Vec<_> = changed.iter().map(change).collect();
-        // The changes stay in the counts meanwhile: a slow commit must not lift a limit.
+        // The changes remain in the local counts during the commit, so that a slow commit cannot lift a
+        // limit.
         let totals = counters.add(&changes).await?;
         for (((_, count), (_, added)), total) in changed.iter().zip(changes).zip(totals) {
             count.add(-added);

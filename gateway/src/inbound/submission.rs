@@ -53,7 +53,7 @@ pub struct Submission {
     pub acceptor: Acceptor,
     /// DKIM signers, by domain.
     pub signers: Arc<dkim::SignerCache>,
-    /// See submitted messages.
+    /// Milters that are called for submitted messages.
     pub milters: Milters,
     /// Scans submitted messages; `None`: they are not scanned.
     pub outgoing_filter: Option<OutgoingFilter>,
@@ -69,7 +69,7 @@ pub async fn serve(service: ServerContext, submission: Arc<Submission>, connecti
     driver::serve(service, connection, policy).await;
 }
 
-/// A message that an account sends by another protocol than SMTP.
+/// A message that an account sends by a protocol other than SMTP.
 pub struct OutgoingMessage {
     /// Return path.
     pub sender: ReversePath,
@@ -310,7 +310,8 @@ impl SubmissionPolicy {
         intake.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
     }
 
-    /// Signs with the DKIM keys of the author's domain, in the name that the author's address has.
+    /// Signs the message with the DKIM keys of the author's domain. The signature names `name`, the domain or
+    /// domain alias in the author's address.
     async fn sign(&self, intake: &mut PendingMessage, name: &DomainName) {
         let (directory, signers) = (self.shared.recipients.directory(), &self.shared.signers);
         let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
@@ -320,12 +321,12 @@ impl SubmissionPolicy {
     }
 }
 
-/// Returns a message in another form.
+/// A function that re-encodes a message.
 type Encoder = fn(&[u8]) -> Vec<u8>;
 
-/// Returns how to encode a message before it is signed, if necessary: later changes would break the signature.
-/// Mail to other servers becomes US-ASCII (RFC 6376 §5.3), unless an address needs SMTPUTF8 in any case, or another
-/// server has signed it, as with redirected mail.
+/// Returns the encoder that the message needs, if any. Encoding must precede signing, because later changes
+/// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3), unless an
+/// address needs SMTPUTF8 anyway, or another server has already signed the message, as with redirected mail.
 fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     let Transaction { sender, recipients, .. } = &incoming.transaction;
     let is_remote = recipients.iter().any(|recipient| recipient.admission.domain.is_none());
@@ -334,7 +335,8 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     if is_remote && !incoming.message.is_ascii() && addresses.all(SmtpAddress::is_ascii) {
         let section = &incoming.message[..header::length(&incoming.message)];
         let is_signed = header::fields(section).any(|field| field.is("DKIM-Signature"));
-        // In US-ASCII such an author has no address (RFC 6857 §3.1.8), and other servers refuse the message.
+        // An author with a non-ASCII local part would lose the address in the conversion (RFC 6857 §3.1.8),
+        // and other servers would refuse the message.
         let authors = authors::authors(section).from;
         let keeps_authors =
             authors.iter().all(|author| author.mailbox.as_deref().is_none_or(<[u8]>::is_ascii));
@@ -345,10 +347,11 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
 }
 
-/// Encodes a message if necessary. Without enough memory it stays as it is: many servers accept it all the same.
+/// Encodes a message if necessary. If there is not enough memory, the message stays unchanged, which many
+/// servers still accept.
 async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
-    // For the message and its new form, which is at most half as long again.
+    // Reserve memory for the message and for its encoded form, which is at most 50% longer.
     let octets = intake.incoming.message.len() / 2 * 5;
     if intake.memory.grow_to(octets, limits::MEMORY_TIMEOUT).await.is_err() {
         tracing::warn!(id = %intake.id, "no memory to encode the message, it is not changed");

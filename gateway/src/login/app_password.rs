@@ -1,5 +1,5 @@
-//! Passwords of single programs. They are random and too long to guess, so that a plain hash protects them, and they
-//! work while too many wrong passwords lock the account.
+//! App passwords, each for a single program. They are random and too long to guess, so a fast hash is enough
+//! to protect them. They keep working while the account is locked after too many wrong passwords.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::protocol::Protocol;
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// Groups of four letters: 100 random bits.
 const GROUPS: usize = 5;
-/// How exactly the last use is stored: fewer writes than logins.
+/// Resolution of the stored time of last use, so that not every login causes a write.
 const USE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Returns a new password, such as `abcd-efgh-ijkm-npqr-stuv`.
@@ -23,7 +23,8 @@ pub fn generate() -> Secret<String> {
     Secret::new((0..GROUPS).map(group).collect::<Vec<_>>().join("-"))
 }
 
-/// Returns the hash of a text that may be an app password; `None` for others. Case, hyphens and spaces do not count.
+/// Returns the hash of a text that has the form of an app password; `None` for any other text. Ignores case,
+/// hyphens and spaces.
 pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     let letters = password.expose().bytes().filter(|one| !matches!(one, b'-' | b' '));
     let letters: Vec<u8> = letters.map(|one| one.to_ascii_lowercase()).take(GROUPS * 4 + 1).collect();
@@ -32,8 +33,9 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     is_one.then(hash)
 }
 
-/// Returns the id under which a new app password is stored. That of a restricted one is not its [`hash`]: a release
-/// without restrictions would find it, and accept it everywhere.
+/// Returns the id under which a new app password is stored. The id of a restricted password differs from its
+/// [`hash`]. Otherwise a release that does not know restrictions would find the password and accept it
+/// everywhere.
 pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8; 16]> {
     hash(password).map(|hash| if restrictions.is_empty() { hash } else { restricted_id(hash) })
 }
@@ -56,7 +58,7 @@ pub(super) fn as_shown(password: &Secret<String>) -> Option<Secret<String>> {
     Some(Secret::new(shown))
 }
 
-/// Returns the app password of the account that this is.
+/// Returns the account's app password that matches `password`, if any.
 pub(super) async fn find(
     directory: &Directory,
     account: &Account,
@@ -66,12 +68,14 @@ pub(super) async fn find(
     if let Some(found) = directory.app_password(account.id, id).await? {
         return Ok(Some(found));
     }
-    // A release without restrictions drops them when it renames the account.
+    // A release that does not know restrictions drops them when it renames the account. A password that has
+    // lost its restrictions in this way is not accepted.
     let found = directory.app_password(account.id, restricted_id(id)).await?;
     Ok(found.filter(|found| !found.restrictions.is_empty()))
 }
 
-/// Refuses an app password that has expired or is for other protocols. That is no failed login: the password is right.
+/// Refuses an app password that has expired or is for other protocols. This does not count as a failed login,
+/// because the password is correct.
 pub(super) fn check_restrictions(
     account: &Account,
     password: &AppPassword,
@@ -89,7 +93,8 @@ pub(super) fn check_restrictions(
     Err(LoginError::AppPasswordNeeded)
 }
 
-/// Records that the app password was used, and `keys` if there are new ones. The login does not wait for it.
+/// Records that the app password was used, and stores `keys` if they are given. The login does not wait for
+/// the write.
 pub(super) fn record_use(
     directory: &Directory,
     account: AccountId,

@@ -44,7 +44,7 @@ pub struct LoginConfig {
     pub hash_threads: usize,
     /// LDAP directories that check the passwords of accounts without one of their own.
     pub ldap: Vec<LdapConfig>,
-    /// SQL databases with the password hashes of such accounts.
+    /// SQL databases with the password hashes of accounts that have no password of their own.
     pub sql: Vec<SqlConfig>,
     /// Identity providers for logins by token.
     pub identity_providers: Vec<IdentityProviderConfig>,
@@ -53,7 +53,8 @@ pub struct LoginConfig {
 }
 
 impl LoginConfig {
-    /// Returns the SASL mechanisms that work with these settings, whatever the directory has.
+    /// Returns the SASL mechanisms that work with these settings, regardless of the accounts in the
+    /// directory.
     pub fn mechanisms(&self) -> Mechanisms {
         match self.identity_providers.is_empty() {
             true => Mechanisms::PASSWORDS,
@@ -121,7 +122,7 @@ struct Shared {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum VerifiedPassword {
     Own,
-    /// The temporary one, which is valid until then.
+    /// The temporary password, which is valid until the given time.
     Temporary(Timestamp),
 }
 
@@ -227,7 +228,7 @@ impl Authenticator {
 
     /// Returns the account for `login` (an address, or a local part in the default domain) if the password is
     /// correct. A verification that has started continues, and its result counts, even if the caller is
-    /// cancelled. [`LoginError::Invalid`] is returned after the same time whatever is wrong.
+    /// cancelled. [`LoginError::Invalid`] is returned after the same delay, whatever the cause.
     pub async fn verify_own_password(
         &self,
         login: &str,
@@ -264,7 +265,8 @@ impl Authenticator {
         let started = tokio::time::Instant::now();
         let verified = verify.await;
         if matches!(verified, Err(LoginError::Invalid | LoginError::Unavailable)) {
-            // Hashes differ in their cost, and some accounts have two: the time would tell that they exist.
+            // Hashes differ in their cost, and some accounts have two hashes. Without the delay, the response
+            // time would reveal that an account exists.
             let interval = self.shared.refusal_interval;
             let intervals = started.elapsed().div_duration_f64(interval).ceil().max(1.0);
             tokio::time::sleep_until(started + interval.mul_f64(intervals)).await;
@@ -305,7 +307,8 @@ impl Authenticator {
         }
     }
 
-    /// Refuses an account that has a second factor, or must have one: a mail program cannot ask for a code.
+    /// Refuses an account that has a second factor or is required to have one, because a mail program cannot
+    /// ask for a code.
     async fn without_second_factor(&self, account: Arc<Account>) -> Result<Arc<Account>, LoginError> {
         let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
         let is_needed = account.second_factor || domain.is_some_and(|domain| domain.needs_second_factor);
@@ -357,7 +360,7 @@ impl Authenticator {
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
         let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
         let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("32 octets hold 8"));
-        // Without the stored hash, which the first login may replace.
+        // The hint does not depend on the stored hash, because the first login may replace that hash.
         let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
         let hint =
             Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
@@ -371,8 +374,8 @@ impl Shared {
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
-            // Unknown logins count under their normalized name, or a second spelling would reveal that the
-            // account does not exist.
+            // Unknown logins count under their normalized name. Otherwise a second spelling would get a count
+            // of its own, which would reveal that the account does not exist.
             None => Ok(format!("?{}", self.directory.canonical_login(login).await.map_err(unavailable)?)),
         }
     }
@@ -387,13 +390,14 @@ impl Shared {
         AttemptKeys { login_source, sources, fingerprint, hint: None }
     }
 
-    /// Returns how soon the password is verified while others wait too.
+    /// Returns the priority of this password check among the checks that wait for a thread.
     async fn priority(&self, claim: &LoginAttempt) -> CheckPriority {
         let (is_known, rank) = {
             let (mut throttle, now) = (self.throttle.lock(), Instant::now());
             (throttle.is_known(claim.attempt, now), throttle.rank(claim.attempt, now))
         };
-        // The throttle knows only the logins on this node since its start.
+        // The throttle knows only the logins on this node since it started, so under load the stored logins
+        // are checked too.
         let is_known = match &claim.account {
             Some(account) if !is_known && self.passwords.is_contended() => {
                 self.recent_logins.has_source(account.id, claim.source).await
@@ -422,7 +426,7 @@ impl Shared {
         self.recent_successes.try_get_with(claim.credential_hash, check).await.map_err(|error| *error)
     }
 
-    /// Returns which password of the account it is, if any.
+    /// Returns which of the account's passwords matches the attempt, if any.
     async fn find_password(
         self: &Arc<Self>,
         claim: &LoginAttempt,
@@ -453,7 +457,7 @@ impl Shared {
         Ok(is_right.then_some(VerifiedPassword::Temporary(temporary.expires)))
     }
 
-    /// Stores a new hash in place of one that another server made, or that costs less than configured. Without success
+    /// Replaces a hash that another server made, or that is cheaper than the configured cost. If this fails,
     /// the next login tries again.
     async fn replace_hash(
         self: &Arc<Self>,
@@ -486,7 +490,8 @@ impl Shared {
         tracing::warn!(account = %account.address, reason, "cannot replace password hash");
     }
 
-    /// Returns the account as it is after a login that replaced its hash: sessions end when the hash changes.
+    /// Reads the account again if the login may have replaced its hash. A session that kept the old record
+    /// would be ended, because sessions end when the hash changes.
     async fn current_account(&self, known: Option<Arc<Account>>) -> Option<Arc<Account>> {
         let known = known?;
         let hash = known.password_hash.as_ref();

@@ -17,8 +17,8 @@ pub enum LoginError {
     /// The password was correct, but the account is disabled.
     #[error("the account is disabled")]
     Disabled,
-    /// The password was correct, but does not work here: the account has a second factor, or it is an app password that
-    /// has expired or is for other protocols.
+    /// The password was correct, but cannot be used here. Either the account has a second factor, or the
+    /// password is an app password that has expired or is restricted to other protocols.
     #[error("the account needs an app password that is valid for this protocol")]
     AppPasswordNeeded,
     /// The password could not be verified; try again later (`[UNAVAILABLE]`, `454 4.7.0`).

@@ -8,7 +8,7 @@ use super::sql::{SqlConfig, SqlDirectory};
 use crate::limits;
 use crate::net::TlsError;
 
-/// All configured directories. For each domain the first one counts, LDAP before SQL.
+/// All configured directories. The first one that serves a domain is used for it; LDAP comes before SQL.
 pub(super) struct ExternalDirectories {
     ldap: Vec<LdapDirectory>,
     sql: Vec<SqlDirectory>,
@@ -26,7 +26,8 @@ impl ExternalDirectories {
         self.ldap.is_empty() && self.sql.is_empty()
     }
 
-    /// Returns whether the password is right. `None` if no hash was verified, and the password is not known to be right.
+    /// Returns whether the password is correct. Returns `None` if the password was not accepted and no hash
+    /// was verified here, as after a failed LDAP bind.
     pub(super) async fn check(
         &self,
         address: &Address,

@@ -18,7 +18,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// Rounds of SHA-crypt that its text does not name.
+/// Rounds of a SHA-crypt hash that does not state its rounds.
 const SHA_CRYPT_ROUNDS: u32 = 5000;
 
 const MD5_OCTETS: usize = 16;
@@ -41,7 +41,7 @@ pub(super) enum ForeignHash<'a> {
         salt: &'a str,
         hash: &'a str,
     },
-    /// As `Digest`.
+    /// An MD5 digest and its salt, laid out as in `Digest`.
     Md5(Vec<u8>),
     /// SHA-256 of the salt, then the password.
     HMailServer {
@@ -56,8 +56,8 @@ pub(super) enum ForeignHash<'a> {
     },
 }
 
-/// Removes a Dovecot prefix such as `{BLF-CRYPT}` from hashes that name their kind themselves, beginning with
-/// `$`.
+/// Removes a Dovecot prefix such as `{BLF-CRYPT}` from a hash that begins with `$`, since such a hash names
+/// its own algorithm.
 pub(super) fn without_prefix(hash: &str) -> &str {
     match hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
         Some((scheme, rest)) if rest.starts_with('$') && !scheme.eq_ignore_ascii_case("PBKDF2") => rest,
@@ -108,7 +108,7 @@ impl<'a> ForeignHash<'a> {
         }
     }
 
-    /// Parses the value behind a prefix of Dovecot or LDAP.
+    /// Parses the value that follows a Dovecot or LDAP scheme prefix.
     fn of_scheme(scheme: &str, value: &str) -> Option<Self> {
         if scheme == "HMAILSERVER" {
             // Six characters of salt, then the hash in hexadecimal digits.
@@ -160,7 +160,7 @@ impl<'a> ForeignHash<'a> {
         Some(Self::Pbkdf2 { algorithm, rounds: rounds(count)?, salt, hash })
     }
 
-    /// Returns whether the password has this hash.
+    /// Returns whether the password matches this hash.
     pub(super) fn is_right(&self, password: &str) -> bool {
         let is_equal = |one: &[u8], other: &[u8]| constant_time::verify_slices_are_equal(one, other).is_ok();
         match self {

@@ -1,5 +1,5 @@
-//! Tokens of an identity provider (OpenID Connect Discovery 1.0, RFC 7519): finds its published keys, and checks tokens
-//! with them, or asks the provider about each.
+//! Tokens of an identity provider (OpenID Connect Discovery 1.0, RFC 7519): finds its published keys, and
+//! checks tokens with them, or asks the provider about each token (introspection).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,9 +20,10 @@ use crate::net::TlsError;
 
 /// Keys older than this are fetched again. Until then a key that the provider has withdrawn is still accepted.
 const KEYS_LIFETIME: Duration = Duration::from_secs(60 * 60);
-/// Least time between two requests for keys: tokens with unknown keys can come from anyone.
+/// Minimum interval between two requests for keys. It is needed because anyone can send tokens with unknown
+/// keys.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(60);
-/// The same after a request that has failed.
+/// Minimum interval before the next request for keys after a request has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An identity provider, and the accounts that log in with its tokens.
@@ -42,13 +43,13 @@ pub struct IdentityProviderConfig {
     pub introspection: Option<IntrospectionConfig>,
 }
 
-/// Why a token does not log in.
+/// Why a login with a token fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum TokenError {
     /// The token is not valid. The reason is for the log.
     #[error("{0}")]
     Invalid(String),
-    /// The provider is needed, and gives no usable answer.
+    /// The check needs the provider, but the provider gives no usable answer.
     #[error("the identity provider is unavailable: {0}")]
     Unavailable(String),
 }
@@ -57,7 +58,7 @@ fn invalid(reason: impl ToString) -> TokenError {
     TokenError::Invalid(reason.to_string())
 }
 
-/// A connected [`IdentityProviderConfig`]; cheap to clone.
+/// A provider in use, created from an [`IdentityProviderConfig`]; cheap to clone.
 #[derive(Clone)]
 pub(super) struct IdentityProvider(Arc<Shared>);
 
@@ -66,7 +67,7 @@ struct Shared {
     client: ProviderClient,
     introspection: Option<Introspection>,
     keys: ArcSwapOption<KnownKeys>,
-    /// The last request, and why it failed. The lock is held during a request.
+    /// The time of the last request for keys, and its error if it failed. The lock is held during a request.
     last_request: Mutex<Option<(Instant, Option<String>)>>,
 }
 
@@ -112,14 +113,14 @@ impl IdentityProvider {
         validation.set_issuer(&[&self.0.config.issuer]);
         validation.set_required_spec_claims(&["exp", "iss"]);
         validation.validate_nbf = true;
-        // Checked below, as it may be in other claims.
+        // The audience is checked below, because it may also be in `azp` or `client_id`.
         validation.validate_aud = false;
         let key = DecodingKey::from_jwk(&key).map_err(invalid)?;
         let token = jsonwebtoken::decode::<Claims>(token.expose(), &key, &validation).map_err(invalid)?;
         self.0.config.name(&token.claims)
     }
 
-    /// Returns the key with this id; without an id the only one.
+    /// Returns the key with this id. Without an id, returns the provider's key if it has exactly one.
     async fn key(&self, id: Option<&str>) -> Result<Jwk, TokenError> {
         if let Some((key, is_old)) = self.known_key(id) {
             if is_old {
@@ -146,7 +147,7 @@ impl IdentityProvider {
         Some((key.clone(), known.fetched.elapsed() > KEYS_LIFETIME))
     }
 
-    /// Fetches the keys, unless that was tried a moment ago. Returns why they are not current.
+    /// Fetches the keys, unless that was tried a moment ago. The error says why the last request failed.
     async fn fetch_keys(&self) -> Result<(), String> {
         let mut last = self.0.last_request.lock().await;
         if let Some((at, failure)) = &*last {
@@ -178,7 +179,7 @@ impl IdentityProvider {
         let Shared { config, client, .. } = &*self.0;
         let url = client.discover(&config.issuer).await?.jwks_uri.ok_or("it publishes no jwks_uri")?;
         let set: JwkSet = client.get(&url).await?;
-        // An empty set would replace the known keys, and make every token a wrong one.
+        // An empty set would replace the known keys, so that every token would be rejected.
         if set.keys.is_empty() { Err(format!("{url} has no keys")) } else { Ok(set) }
     }
 }

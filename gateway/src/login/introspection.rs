@@ -21,7 +21,7 @@ const ENDPOINT_LIFETIME: Duration = Duration::from_secs(60 * 60);
 /// Allowed difference between the provider's clock and this one, in seconds; as for tokens that are checked locally.
 const LEEWAY_SECONDS: f64 = 60.0;
 
-/// The client as which Sterna asks the provider.
+/// The OAuth client that Sterna authenticates as when it asks the provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IntrospectionConfig {
     /// Its id.
@@ -44,10 +44,12 @@ pub(super) struct TokenInfo {
 }
 
 impl TokenInfo {
-    /// Returns the other claims if this is a valid access token of the issuer, or else why not.
+    /// Returns the remaining claims if this is a valid access token of the issuer, or else the reason why it
+    /// is not.
     pub(super) fn claims(&self, issuer: &str) -> Result<&BTreeMap<String, Value>, &'static str> {
         let now = Timestamp::now().as_secs() as f64;
-        // Providers call refresh tokens active too, and name the kind in different fields.
+        // Providers also report refresh tokens as active, so the token type must be checked. They put the
+        // type in different fields.
         let kinds = ["token_type", "token_use", "typ"].into_iter();
         let mut kinds = kinds.filter_map(|name| self.claims.get(name)?.as_str());
         if !self.active {
@@ -66,13 +68,14 @@ impl TokenInfo {
     }
 }
 
-/// A connected [`IntrospectionConfig`].
+/// An introspection client, created from an [`IntrospectionConfig`].
 pub(super) struct Introspection {
     config: IntrospectionConfig,
     endpoint: Cache<(), String>,
-    /// By the hash of the token. Webmail and JMAP clients log in for each request.
+    /// Cached answers, by the hash of the token. The cache is needed because webmail and JMAP clients log in
+    /// for each request.
     answers: Cache<[u8; 32], Arc<TokenInfo>>,
-    /// One permit for each request: tokens can come from any client.
+    /// Limits concurrent requests, because any client can send tokens.
     requests: Semaphore,
 }
 

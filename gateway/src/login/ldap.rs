@@ -1,5 +1,5 @@
-//! Passwords that an LDAP directory checks (RFC 4511, RFC 4513 §5.1.3): the server binds there with the user's name and
-//! password, or reads the user's hashes. The directory decides about nothing else.
+//! Passwords that an LDAP directory checks (RFC 4511, RFC 4513 §5.1.3): the server binds there with the
+//! user's name and password, or reads the user's hashes. The directory is used for nothing else.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct LdapConfig {
     pub starttls: bool,
     /// PEM file with a CA that is trusted besides those of the system.
     pub authority: Option<PathBuf>,
-    /// How an account is named there.
+    /// How an account's name in the LDAP directory is determined.
     pub user: LdapUser,
 }
 
@@ -42,11 +42,11 @@ pub enum LdapUser {
     Name(String),
     /// By a search that finds exactly one entry.
     Search {
-        /// Entry below which is searched.
+        /// Base DN of the search.
         base: String,
         /// Filter (RFC 4515).
         filter: String,
-        /// Name that may search, and a file with its password; `None`: anyone may.
+        /// DN to bind as for the search, and a file with its password; `None` for an anonymous search.
         reader: Option<(String, PathBuf)>,
         /// Attribute with the password's hashes, which are then verified here; `None`: the server binds as the user.
         hash_attribute: Option<String>,
@@ -55,13 +55,13 @@ pub enum LdapUser {
 
 /// What a directory says about a password.
 pub(super) enum LdapAnswer {
-    /// Whether it is right.
+    /// The directory has checked the password; `true` if it is correct.
     Checked(bool),
-    /// It is right if it has one of these hashes.
+    /// The password is correct if it matches one of these hashes.
     Hashes(Vec<Secret<String>>),
 }
 
-/// A connected [`LdapConfig`].
+/// An LDAP directory in use, created from an [`LdapConfig`].
 pub(super) struct LdapDirectory {
     config: LdapConfig,
     tls: Arc<ClientConfig>,
@@ -80,7 +80,8 @@ impl LdapDirectory {
         &self.config.domains
     }
 
-    /// Asks about a password. Tries the next server if one does not answer, and fails after the last.
+    /// Asks the directory to check a password. Tries the next server if one does not answer, and fails if
+    /// none answers.
     pub(super) async fn check(
         &self,
         address: &Address,
@@ -166,7 +167,7 @@ fn judge(bound: &LdapResult, name: &str) -> Result<bool, String> {
     match bound.rc {
         0 => Ok(true),
         INVALID_CREDENTIALS | NO_SUCH_OBJECT => Ok(false),
-        // Locked or disabled there, or the password has expired.
+        // The user is locked or disabled in the LDAP directory, or the password has expired.
         CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | INSUFFICIENT_ACCESS | UNWILLING_TO_PERFORM => {
             tracing::info!(name, code = bound.rc, reason = bound.text, "LDAP server refuses a login");
             Ok(false)

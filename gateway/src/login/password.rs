@@ -40,7 +40,7 @@ pub enum PasswordError {
     /// The password is empty, too long, or contains control characters.
     #[error("a password must have 1 to {} octets and no control characters", limits::PASSWORD_OCTETS)]
     Unusable,
-    /// The password is checked elsewhere, and no server there has answered.
+    /// The password must be checked by an LDAP or SQL server, and none has answered.
     #[error("no LDAP or SQL server has checked the password, try again later")]
     Unchecked,
     /// The configured cost is not valid for argon2.
@@ -75,13 +75,13 @@ fn is_space(character: char) -> bool {
 }
 
 /// Returns whether an imported hash can be verified here, at a cost within
-/// [`limits::PASSWORD_HASH_MEMORY_KIB`] and [`limits::PASSWORD_HASH_PASSES`], or a similar one for foreign
-/// hashes.
+/// [`limits::PASSWORD_HASH_MEMORY_KIB`] and [`limits::PASSWORD_HASH_PASSES`], or within similar limits for
+/// foreign hashes.
 pub fn is_usable_hash(hash: &str) -> bool {
     is_own_hash(hash) || ForeignHash::parse(hash).is_some()
 }
 
-/// Returns whether the hash is one of argon2, as this server makes them.
+/// Returns whether this is an argon2 hash, the kind that this server creates.
 pub fn is_own_hash(hash: &str) -> bool {
     PasswordHash::new(without_prefix(hash)).is_ok_and(|hash| is_usable(&hash))
 }
@@ -110,8 +110,9 @@ pub enum CheckPriority {
 pub struct PasswordPool {
     /// One permit per high-priority check, running or waiting.
     high_queue: Arc<Semaphore>,
-    /// One slot per low-priority check that may run or compete with high-priority ones for a thread: half of the threads, so
-    /// that password guessing leaves processors for other work.
+    /// One slot for each low-priority check that may run, or compete with high-priority checks for a thread.
+    /// There are half as many slots as threads, so that password guessing leaves processors free for other
+    /// work.
     low_slots: Arc<RankedSlots>,
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
@@ -169,8 +170,8 @@ impl PasswordPool {
         self.run(CheckPriority::High, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
     }
 
-    /// Returns whether the hash should be replaced at the next login: another server has made it, or it costs less than
-    /// configured. A costlier one stays, since nodes may have different settings.
+    /// Returns whether the hash should be replaced at the next login: another server has made it, or it costs
+    /// less than configured. A costlier hash is kept, since nodes may have different settings.
     pub fn is_outdated(&self, hash: &str) -> bool {
         let Ok(parsed) = PasswordHash::new(without_prefix(hash)) else { return true };
         let work = |params: &Params| u64::from(params.m_cost()) * u64::from(params.t_cost());
@@ -178,8 +179,8 @@ impl PasswordPool {
             || Params::try_from(&parsed).is_ok_and(|params| work(&params) < work(&self.params))
     }
 
-    /// Returns whether the normalized password matches the hash. Without a hash it returns false, after the
-    /// same time.
+    /// Returns whether the normalized password matches the hash. If there is no hash, it verifies a dummy
+    /// hash in order to take the same time, and returns false.
     pub async fn check(
         &self,
         hash: Option<Secret<String>>,

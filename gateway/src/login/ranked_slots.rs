@@ -9,9 +9,9 @@ use tokio::sync::oneshot;
 /// Place of a password check among those that wait. The lowest rank is served first, and evicted last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// Whether nothing suggests that the password is right.
+    /// True unless a matching password hint suggests that the password is correct.
     pub(super) is_unlikely: bool,
-    /// Other recent attempts of the source that have not logged in.
+    /// Number of other recent attempts from the source that did not succeed.
     pub(super) failures: usize,
 }
 
@@ -28,7 +28,7 @@ struct State {
     arrivals: u64,
 }
 
-/// A slot in use. Dropping it passes it on.
+/// A slot in use. When it is dropped, the next waiting caller gets it.
 pub(super) struct Slot(Option<Arc<RankedSlots>>);
 
 impl RankedSlots {
@@ -74,7 +74,8 @@ impl Drop for Slot {
             drop(state);
             match next.send(Self(Some(slots.clone()))) {
                 Ok(()) => return,
-                // That caller was cancelled. This loop finds the next one, not the slot's own `drop`.
+                // That caller was cancelled. Disarm the returned slot, so that this loop finds the next
+                // caller and `drop` does not recurse.
                 Err(mut unused) => unused.0 = None,
             }
         }

@@ -1,5 +1,6 @@
-//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit, and one that
-//! repeats protocol, address and credential within [`limits::LOGIN_RECORD_INTERVAL`] causes none.
+//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit. A
+//! login that repeats the protocol, address and credential of another within
+//! [`limits::LOGIN_RECORD_INTERVAL`] is not stored.
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -26,12 +27,12 @@ struct State {
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
-    /// Where they are stored, while [`RecentLogins::run`] runs.
+    /// The store for logins; set while [`RecentLogins::run`] runs.
     store: Option<MailStore>,
 }
 
 impl RecentLogins {
-    /// Records a login, unless it repeats one or too many wait to be stored.
+    /// Records a login, unless it repeats a recent login or too many logins wait to be stored.
     pub(super) fn record(
         &self,
         account: AccountId,
@@ -61,13 +62,14 @@ impl RecentLogins {
 
     /// Returns the logins of an account on all nodes, newest first. Those of other nodes appear once they are stored.
     pub async fn list(&self, store: &MailStore, account: AccountId) -> Result<Vec<RecentLogin>> {
-        // In this order: a login stays pending until it is stored.
+        // Read the pending logins before the stored ones. A login stays pending until it is stored, so this
+        // order misses none.
         let pending = self.0.lock().pending.get(&account).cloned().unwrap_or_default();
         Ok(RecentLogin::newest([pending, store.logins(account).await?].concat(), Timestamp::now()))
     }
 
-    /// Returns whether the stored logins of an account, on any node, have one from this source. False if they cannot be
-    /// read quickly.
+    /// Returns whether the account has a stored login from this source, on any node. Returns false if the
+    /// stored logins cannot be read quickly.
     pub(super) async fn has_source(&self, account: AccountId, source: IpAddr) -> bool {
         let Some(store) = self.0.lock().store.clone() else { return false };
         let Ok(Ok(logins)) = tokio::time::timeout(limits::KNOWN_SOURCE_TIMEOUT, store.logins(account)).await
@@ -94,7 +96,7 @@ impl RecentLogins {
         };
         stop.run_until_cancelled(repeat).await;
         self.0.lock().store = None;
-        // Without a quorum they are lost.
+        // Without a quorum the pending logins are lost.
         let _ = tokio::time::timeout(limits::LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
     }
 

@@ -21,7 +21,7 @@ pub enum Mechanism {
     Login,
     /// OAUTHBEARER (RFC 7628): a token of an identity provider.
     OAuthBearer,
-    /// XOAUTH2: the same in the form that Google and Microsoft have introduced.
+    /// XOAUTH2: a token of an identity provider, in the format that Google and Microsoft introduced.
     XOAuth2,
     /// SCRAM-SHA-256 (RFC 7677), or SCRAM-SHA-256-PLUS with a channel binding.
     Scram(ChannelBinding),
@@ -50,9 +50,9 @@ pub struct Mechanisms {
 }
 
 impl Mechanisms {
-    /// Those with a password in the clear.
+    /// The mechanisms that send a password in the clear.
     pub const PASSWORDS: Self = Self { tokens: false, scram: None };
-    /// Those with a password in the clear or a token.
+    /// The mechanisms that send a password in the clear, and those that send a token.
     pub const PASSWORDS_AND_TOKENS: Self = Self { tokens: true, scram: None };
 
     /// Adds SCRAM, for a connection with this value of `tls-exporter`.

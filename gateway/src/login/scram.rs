@@ -12,7 +12,8 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage::directory::{Account, ScramKeys, ScramVerifier};
 use sterna_storage::types::{Credential, Secret};
 
-/// Iterations of PBKDF2, which each login costs the client. More would not protect the keys better: they are encrypted.
+/// Iterations of PBKDF2, which the client must compute for each login. More iterations would not protect the
+/// keys better, because the keys are stored encrypted.
 pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::new(10_000).expect("positive");
 
 /// A new password as the directory stores it.
@@ -29,7 +30,7 @@ pub struct StoredPassword {
 pub enum ChannelBinding {
     /// The connection offers no binding.
     NotOffered,
-    /// It does, but the client has chosen the mechanism without it.
+    /// The connection offers a binding, but the client has chosen the mechanism without one.
     NotUsed,
     /// The value of `tls-exporter` (RFC 9266), which both sides must have.
     TlsExporter([u8; 32]),
@@ -38,11 +39,11 @@ pub enum ChannelBinding {
 /// What a client sends in its part of the exchange.
 #[derive(Debug, Clone)]
 pub enum Request {
-    /// Its name and nonce. It needs the salt.
+    /// The client's name and nonce. The server must answer with the salt.
     First(ClientFirst),
-    /// The proof that it knows the password.
+    /// The client's proof that it knows the password.
     Proof(ClientProof),
-    /// It has read the server's signature: the account is logged in.
+    /// The client has read the server's signature, so the account is logged in.
     Done((Arc<Account>, Credential)),
 }
 
@@ -66,18 +67,20 @@ impl ClientFirst {
         let mut bound = message.as_bytes()[..message.len() - bare.len()].to_vec();
         match (binding, flag) {
             (ChannelBinding::TlsExporter(value), "p=tls-exporter") => bound.extend(value),
-            // `y`: the client would use a binding if the server had announced it. If it has, an attacker removed it.
+            // `y` means that the client supports a binding but saw none announced. If the server did announce
+            // one, an attacker has removed the announcement, so `y` is refused.
             (ChannelBinding::NotOffered, "n" | "y") | (ChannelBinding::NotUsed, "n") => {}
             _ => return None,
         }
         let authorization_id = match wanted.strip_prefix("a=") {
-            // GNU SASL sends an empty one, which the grammar excludes.
+            // GNU SASL sends an empty authorization id, although the grammar does not allow it.
             Some("") => None,
             Some(name) => Some(unescape(name)?),
             None if wanted.is_empty() => None,
             None => return None,
         };
-        // An attribute `m=` before the name would be an extension that must be understood.
+        // An attribute `m=` before the name would be a mandatory extension. None is supported, so such a
+        // message is refused.
         let (login, rest) = bare.strip_prefix("n=")?.split_once(',')?;
         let nonce = rest.strip_prefix("r=")?.split(',').next().filter(|nonce| !nonce.is_empty())?;
         let (login, nonce, bare) = (unescape(login)?, nonce.to_owned(), bare.to_owned());
@@ -85,7 +88,7 @@ impl ClientFirst {
     }
 }
 
-/// Replaces `=2C` and `=3D`. `None` for an empty name or another `=`.
+/// Decodes `=2C` and `=3D`. Returns `None` for an empty name, or if `=` is followed by anything else.
 fn unescape(name: &str) -> Option<String> {
     let mut parts = name.split('=');
     let mut text = parts.next()?.to_owned();
@@ -172,7 +175,8 @@ pub(super) fn derive(password: &Secret<String>, salt: &[u8], iterations: NonZero
     ScramVerifier { iterations: iterations.get(), keys: Secret::new(keys) }
 }
 
-/// Prepares a password as clients do, by SASLprep (RFC 4013 §2). Without its checks, which no right password fails.
+/// Prepares a password as clients do, by SASLprep (RFC 4013 §2). Omits the checks of SASLprep, because every
+/// correct password passes them.
 fn prepare(password: &str) -> Secret<String> {
     if password.is_ascii() {
         return Secret::new(password.to_owned());

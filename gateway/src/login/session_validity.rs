@@ -16,7 +16,7 @@ pub enum SessionValidity {
 }
 
 /// Reads the account again. While the node has no quorum, it reads its local replica, which may be older than
-/// the session's record. So the replica never ends a session.
+/// the session's record. For that reason a session is never ended on the basis of the local replica.
 pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidity {
     match directory.account_of_enabled_domain(known.id).await {
         Ok(MaybeStale { found: Some(found), is_current }) if is_good(&found, known) => {

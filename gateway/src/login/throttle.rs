@@ -17,8 +17,9 @@ pub(super) type Key = [u8; 16];
 pub(super) struct AttemptKeys {
     /// Hash of login and source.
     pub(super) login_source: Key,
-    /// Hashes of the source and of the larger networks that may belong to the same customer, each with its share of
-    /// the limit across all logins. Empty if the source is exempt from it.
+    /// Hashes of the source and of the larger networks that may belong to the same customer. Each comes with
+    /// the factor by which the limit per source is multiplied for it. Empty if the source is exempt from that
+    /// limit.
     pub(super) sources: [Option<(Key, usize)>; 3],
     /// Keyed hash of login and password: the same wrong password counts only once.
     pub(super) fingerprint: u64,
@@ -46,8 +47,8 @@ pub(super) enum Verification {
     Wrong,
     /// The password could not be verified.
     Unchecked,
-    /// The check was evicted from a full queue. The attempt stays counted for the login, since a right password would
-    /// have had a better rank, but may be repeated.
+    /// The check was evicted from a full queue. The attempt stays counted for the login, since a correct
+    /// password would have had a better rank. The client may repeat the attempt.
     Evicted,
 }
 
@@ -79,7 +80,8 @@ pub(super) struct Throttle {
     sources: ExpiringMap<Source>,
     /// Login and source pairs with a recent success.
     known: ExpiringMap<()>,
-    /// Different attempts of each source that were wrong or evicted. Decides about ranks, never about locks.
+    /// For each source, the number of distinct attempts that were wrong or evicted. It affects only ranks,
+    /// never locks.
     unsuccessful: ExpiringMap<usize>,
     /// The hint of each login's last right password.
     hints: ExpiringMap<u16>,
@@ -132,14 +134,16 @@ impl Throttle {
         self.known.expiry(&attempt.login_source, now).is_some()
     }
 
-    /// Returns the place of an attempt among those from unknown sources. Repeating an attempt does not worsen it.
+    /// Returns the rank of an attempt among the attempts from unknown sources. Repeating an attempt does not
+    /// worsen its rank.
     pub(super) fn rank(&mut self, attempt: AttemptKeys, now: Instant) -> Rank {
         let own = usize::from(self.tried(attempt, now).is_some_and(|tried| tried.is_counted));
         let others = |(source, share): (Key, usize)| {
             self.unsuccessful.live(&source, now).map_or(0, |count| count.saturating_sub(own) / share)
         };
         let failures = attempt.sources.into_iter().flatten().map(others).max().unwrap_or(0);
-        // Evicted attempts lock no source. Without this limit it could try any number of logins against their hints.
+        // Evicted attempts never lock a source. Without this limit, a source could therefore test any number
+        // of logins against their hints.
         let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
         Rank { is_unlikely: !is_likely, failures }
     }
@@ -155,7 +159,8 @@ impl Throttle {
         let known = self.known.live(&attempt.login_source, now).is_some();
         match outcome {
             Verification::Wrong => {
-                // Or this password would get the best rank from any source.
+                // Drop a hint that this wrong password matches. Otherwise the password would get the best
+                // rank from any source.
                 if let Some(login) = self.matching_hint(attempt, now) {
                     self.hints.end(&login, now);
                 }
@@ -181,7 +186,7 @@ impl Throttle {
         pair.tried.iter_mut().find(|tried| tried.fingerprint == attempt.fingerprint)
     }
 
-    /// Returns the key of the login's hint if the password has that hint.
+    /// Returns the key of the login's hint if the password matches that hint.
     fn matching_hint(&mut self, attempt: AttemptKeys, now: Instant) -> Option<Key> {
         let (login, hint) = attempt.hint?;
         (*self.hints.live(&login, now)? == hint).then_some(login)

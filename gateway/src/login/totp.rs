@@ -9,7 +9,8 @@ use super::app_password;
 
 /// Seconds for which a code is valid.
 const STEP_SECONDS: i64 = 30;
-/// Codes before and after the present one that are accepted: the clock of a phone may be wrong by half a minute.
+/// Number of codes before and after the current one that are also accepted, because the clock of a phone may
+/// be off by half a minute.
 const TOLERANCE: u64 = 1;
 const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 /// Number of recovery codes.
@@ -33,7 +34,7 @@ pub fn secret_text(secret: &Secret<Vec<u8>>) -> String {
     text
 }
 
-/// Returns the address that apps read from a QR code. `account` is a mail address.
+/// Returns the URI that apps read from a QR code. `account` is a mail address.
 pub fn uri(secret: &Secret<Vec<u8>>, account: &str) -> String {
     let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"@.-_".contains(&octet);
     let encode = |octet: u8| match is_plain(octet) {
@@ -44,7 +45,7 @@ pub fn uri(secret: &Secret<Vec<u8>>, account: &str) -> String {
     format!("otpauth://totp/Sterna:{account}?secret={}&issuer=Sterna", secret_text(secret))
 }
 
-/// Returns the code with this number (RFC 4226 §5.3).
+/// Returns the code for this time step (RFC 4226 §5.3).
 fn code(secret: &[u8], step: u64) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret);
     let tag = hmac::sign(&key, &step.to_be_bytes());
@@ -54,7 +55,8 @@ fn code(secret: &[u8], step: u64) -> String {
     format!("{:06}", (value & 0x7fff_ffff) % 1_000_000)
 }
 
-/// Returns what a typed code is, at this time. Spaces do not count. The caller must refuse one that was used before.
+/// Returns which valid code the typed text is at time `now`, if any. Ignores spaces. The caller must refuse a
+/// code that was used before.
 pub fn find(factor: &SecondFactor, typed: &str, now: Timestamp) -> Option<CodeMatch> {
     let digits: String = typed.chars().filter(|one| !one.is_whitespace()).collect();
     let present = u64::try_from(now.as_secs().div_euclid(STEP_SECONDS)).ok()?;

@@ -47,7 +47,8 @@ pub fn parse(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     read(value, true)
 }
 
-/// `joins`: treat an encoded word as one word, whatever characters it contains.
+/// Parses an address list. If `joins` is set, an encoded word is treated as one word, whatever characters it
+/// contains.
 fn read(value: &[u8], joins: bool) -> Vec<HeaderAddress<'static>> {
     let (item, list) = (Item::default(), Vec::new());
     let mut parser = Parser { rest: value, joins, item, in_group: false, unbalanced: 0, list };
@@ -57,8 +58,8 @@ fn read(value: &[u8], joins: bool) -> Vec<HeaderAddress<'static>> {
     parser.list
 }
 
-/// As [`parse`], plus the addresses that other programs find inside encoded words. For checks of From and
-/// Sender: no mail program may show an address that was not checked.
+/// Like [`parse`], but also returns the addresses that other programs find inside encoded words. The checks
+/// of From and Sender use this, so that no mail program can show an address that was not checked.
 pub fn parse_all_readings(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     let mut list = parse(value);
     if memchr::memmem::find(value, b"=?").is_some() {
@@ -76,7 +77,7 @@ pub(super) const UNBALANCED: usize = 8;
 struct Item {
     /// Words joined by single spaces: a display name or a group's name.
     phrase: Vec<u8>,
-    /// The last words of `phrase`, as far as they belong together: an address without angle brackets.
+    /// The last words of `phrase` that belong together. They may form an address without angle brackets.
     spec: Vec<u8>,
     /// Length of `phrase` before the words of `spec`.
     name_octets: usize,
@@ -117,7 +118,7 @@ impl Parser<'_> {
                 self.finish_item();
                 self.end_group();
             }
-            // In `a@[IPv6:…]` the colon starts no group.
+            // A colon after `@`, as in `a@[IPv6:…]`, does not start a group.
             b':' if self.item.at_sign.is_none() => {
                 self.rest = after;
                 self.start_group();
@@ -395,7 +396,7 @@ mod tests {
         parse(value.as_bytes()).iter().map(line).collect()
     }
 
-    /// With a quadratic search for the closing half, this would take minutes.
+    /// With a quadratic search for the closing delimiter, this would take minutes.
     #[test]
     fn unclosed_address_delimiters_parse_in_linear_time() {
         for hostile in ["<a,\\\"", "=?x?q?a,", "(a,", "\"a,", "<a,(", "<(\"", "a:\"("] {

@@ -1,4 +1,4 @@
-//! Reads the authors of a message from From and Sender, or from the fields of a resent one.
+//! Reads the authors of a message from From and Sender, or from Resent-From and Resent-Sender.
 
 use super::address::{self, HeaderAddress};
 use super::header;
@@ -14,8 +14,8 @@ pub struct Authors {
     pub from: Vec<HeaderAddress<'static>>,
     /// The mailboxes of all Sender fields, including those in groups.
     pub sender: Vec<HeaderAddress<'static>>,
-    /// The mailboxes of the first Resent-From and Resent-Sender fields: those of the last resending (RFC 5322
-    /// §3.6.6).
+    /// The mailboxes of the first Resent-From and Resent-Sender fields, which belong to the most recent
+    /// resending (RFC 5322 §3.6.6).
     pub resent: Vec<HeaderAddress<'static>>,
 }
 
@@ -41,8 +41,8 @@ pub fn authors(section: &[u8]) -> Authors {
     authors
 }
 
-/// Returns the mailboxes of a field. Text without a domain counts only if there is nothing else: it may be part of
-/// a name without quotes, as in `Miller, Ann <ann@example.org>`.
+/// Returns the mailboxes of a field. Text without a domain is returned only if the field contains nothing
+/// else, because it may be part of an unquoted name, as in `Miller, Ann <ann@example.org>`.
 fn mailboxes(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     let mut list = address::parse_all_readings(value);
     list.retain(|entry| entry.host.is_some());

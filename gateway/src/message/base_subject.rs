@@ -54,7 +54,7 @@ impl BaseSubject {
 
 /// The `subj-blob`s at the start of a text, such as `[list] `.
 struct Blobs<'a> {
-    /// The last of them with all that follows; the whole text if there is none.
+    /// The text from the last blob on; the whole text if there is no blob.
     last: &'a str,
     after: &'a str,
 }

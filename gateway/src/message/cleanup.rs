@@ -89,8 +89,9 @@ fn is_message_id(value: &[u8]) -> bool {
     })
 }
 
-/// Returns the author of `From: Miller, Ann <ann@example.org>`, where the name lacks its quotes, so that it looks
-/// like several addresses; `None` if the field needs no change.
+/// Repairs a field such as `From: Miller, Ann <ann@example.org>`, where the name lacks its quotes and
+/// therefore looks like several addresses. Returns the words of the new value; `None` if the field needs no
+/// change.
 fn split_author(field: &Field<'_>) -> Option<Vec<String>> {
     if !field.is("From") {
         return None;
@@ -101,7 +102,7 @@ fn split_author(field: &Field<'_>) -> Option<Vec<String>> {
     if fragments.is_empty() || author.is_without_domain() || !fragments.iter().all(is_fragment) {
         return None;
     }
-    // Without SMTPUTF8 such an address has no form.
+    // A non-ASCII local part cannot be written in US-ASCII, so the field stays unchanged.
     if !author.mailbox.as_deref()?.is_ascii() {
         return None;
     }

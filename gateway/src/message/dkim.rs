@@ -80,8 +80,8 @@ const SIGNED: [&str; 13] = [
     "Content-Disposition",
 ];
 
-/// Fields that are covered only if the message has one of them: mailing lists add them to messages that they
-/// forward.
+/// Fields that are signed only if the message already has one of them, because mailing lists add them to the
+/// messages that they forward.
 const LIST_FIELDS: [&str; 7] = [
     "Sender",
     "List-Id",
@@ -110,7 +110,8 @@ impl Signer {
         let covering = |fields: &[&str]| -> Result<Vec<Key>, DkimError> {
             keys.iter().map(|key| Key::new(domain, key, fields)).collect()
         };
-        // For a present field, the library signs its value (first entry) and that there is no other (second).
+        // Each name is listed twice. The first entry signs the field's value, and the second signs the
+        // absence of a further field with that name.
         let usual = [SIGNED, SIGNED].concat();
         Ok(Self { keys: covering(&usual)?, of_lists: covering(&[&usual[..], &LIST_FIELDS[..]].concat())? })
     }
@@ -127,8 +128,8 @@ impl Signer {
         let is_of_list = header::fields(front)
             .chain(header::fields(&message[..header]))
             .any(|field| LIST_FIELDS.iter().any(|name| field.is(name)));
-        // Remove white space at the end of the body, which the signature ignores: the library does not do all
-        // of RFC 6376 §3.4.4.
+        // Remove white space at the end of the body. The signature must ignore it (RFC 6376 §3.4.4), but the
+        // library does not implement that completely.
         let is_space = |octet: &u8| matches!(octet, b' ' | b'\t' | b'\r' | b'\n');
         let body = message[header..].iter().rposition(|octet| !is_space(octet)).map_or(0, |last| last + 1);
         let chunks = [front, &message[..header + body]];
@@ -185,7 +186,7 @@ impl Default for SignerCache {
 
 impl SignerCache {
     /// Returns the signer for mail from `name`, which is the domain's own name or an alias of it. The
-    /// signature names it as `d=`: DMARC requires the author's domain there (RFC 7489 §3.1.1).
+    /// signature has `name` in `d=`, because DMARC requires the author's domain there (RFC 7489 §3.1.1).
     pub fn of(&self, domain: &Arc<Domain>, name: &DomainName) -> Result<Arc<Signer>, DkimError> {
         if let Some((known, signer)) = self.known.get(name)
             && Arc::ptr_eq(&known, domain)

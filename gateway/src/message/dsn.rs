@@ -58,7 +58,7 @@ pub struct ReportedRecipient<'a> {
 pub enum Returned<'a> {
     /// Its header section.
     Header(&'a [u8]),
-    /// All of it; above [`limits::DSN_RETURN_OCTETS`] only its header is returned.
+    /// The whole message; above [`limits::DSN_RETURN_OCTETS`] only its header is returned.
     Full(&'a [u8]),
 }
 
@@ -237,7 +237,7 @@ fn push_recipient_status(out: &mut String, recipient: &ReportedRecipient<'_>, gl
         sanitize(recipient.status, false)
     );
     if let Some(host) = recipient.remote_host {
-        // After the name comes the address. An address literal stands alone.
+        // `host` is a name followed by an address, or only an address literal. Use its first word.
         let host = host.split(' ').next().unwrap_or_default();
         let _ = write!(out, "Remote-MTA: dns; {}\r\n", sanitize(host, false));
     }

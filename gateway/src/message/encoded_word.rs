@@ -45,8 +45,8 @@ pub fn decode(value: &[u8]) -> Cow<'_, str> {
     Cow::Owned(text)
 }
 
-/// Returns whether the octets end with the escape sequence with which ISO-2022 text returns to ASCII. The next
-/// word then begins with another one, and decoders report two in a row as an error.
+/// Returns whether the octets end with the escape sequence by which ISO-2022 text returns to ASCII. The next
+/// encoded word then begins with another escape sequence, and decoders report two in a row as an error.
 fn is_back_in_ascii(octets: &[u8]) -> bool {
     octets.ends_with(b"\x1b(B") || octets.ends_with(b"\x1b(J")
 }

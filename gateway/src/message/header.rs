@@ -1,6 +1,6 @@
 //! Header sections: their length, fields, and subsets of fields (RFC 5322 §2.2, RFC 9051 §6.4.5.1).
 //!
-//! Only an empty line ends a header section (RFC 7103 §7.2, first behaviour): lines that are no field are
+//! Only an empty line ends a header section (RFC 7103 §7.2, first behaviour): lines that are not fields are
 //! skipped, not removed. Lines end in LF, with or without CR. Nothing is decoded here.
 
 use std::borrow::Cow;
@@ -55,7 +55,7 @@ pub fn fields(section: &[u8]) -> impl Iterator<Item = Field<'_>> {
         .take(limits::HEADER_FIELDS)
 }
 
-/// Returns whether the section has more than [`fields`] looks at.
+/// Returns whether the section exceeds the limits up to which [`fields`] reads.
 pub fn exceeds_limits(section: &[u8]) -> bool {
     section.len() > limits::HEADER_OCTETS
         || Fields { section, offset: 0 }.nth(limits::HEADER_FIELDS).is_some()
@@ -127,7 +127,7 @@ pub fn filter<N: AsRef<[u8]>>(section: &[u8], names: &[N], exclude: bool) -> Vec
     let compare = |one: &[u8], other: &[u8]| {
         one.iter().map(u8::to_ascii_lowercase).cmp(other.iter().map(u8::to_ascii_lowercase))
     };
-    // Both can be many.
+    // There can be many names and many fields, so sort the names for a binary search.
     let mut names: Vec<&[u8]> = names.iter().map(AsRef::as_ref).collect();
     names.sort_unstable_by(|one, other| compare(one, other));
     let mut subset = Vec::new();

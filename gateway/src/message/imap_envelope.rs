@@ -4,7 +4,7 @@ use super::address::{self, HeaderAddress, HeaderText};
 use super::header;
 
 /// The header fields that ENVELOPE lists. Texts are unfolded but not decoded; `None` if the field is absent.
-/// Of repeated fields the first counts, except that To, Cc and Bcc are merged (RFC 7103 §7.5.1).
+/// If a field is repeated, the first one is used, except that To, Cc and Bcc are merged (RFC 7103 §7.5.1).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImapEnvelope<'a> {
     /// Date.

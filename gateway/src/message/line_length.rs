@@ -19,13 +19,13 @@ pub fn has_long_line(octets: &[u8]) -> bool {
 /// `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1); neither are
 /// parts with an unknown encoding.
 ///
-/// The result is at most half as long again as the message.
+/// The result is at most 50% longer than the message.
 pub fn shorten_lines(message: &[u8]) -> Vec<u8> {
     part_encoding::rewrite(message, has_long_line, |_, section, out| fold(section, out))
 }
 
-/// Appends a header section. Breaks long lines before white space (RFC 5322 §2.2.3); a line without any stays
-/// as it is.
+/// Appends a header section. Breaks long lines before white space (RFC 5322 §2.2.3); a line without white
+/// space stays as it is.
 pub(super) fn fold(section: &[u8], out: &mut Vec<u8>) {
     let is_space = |octet: &u8| matches!(octet, b' ' | b'\t');
     for mut line in section.split_inclusive(|octet| *octet == b'\n') {

@@ -2,8 +2,9 @@
 
 use sterna_storage::types::AccountId;
 
-/// Returns the MAILBOXID. UIDVALIDITY is unique among the mailboxes of an account, and stays with the mailbox when
-/// it is renamed, and with the name INBOX when its messages move away.
+/// Returns the MAILBOXID. It is built from UIDVALIDITY, which is unique among the mailboxes of an account and
+/// does not change when a mailbox is renamed. When INBOX is renamed, only its messages move, and INBOX keeps
+/// its UIDVALIDITY.
 pub fn mailbox_id(account: AccountId, uid_validity: u32) -> String {
     format!("F{}-{uid_validity}", account.0)
 }

@@ -1,13 +1,13 @@
-//! The header of mail that a mailing list sends on (RFC 2369, RFC 2919, RFC 8058), and signs of mail that a list must
-//! not send on.
+//! Writes the header of mail that a mailing list distributes (RFC 2369, RFC 2919, RFC 8058), and recognizes
+//! mail that a list must not distribute.
 
 use sterna_storage::types::Address;
 
 use super::address::{self, HeaderAddress};
 use super::{header, seven_bit};
 
-/// Fields that another list has added. A message has each of them at most once (RFC 2369 §3), so those of the list
-/// that sends it on replace them.
+/// Fields that another list may have added. A message may have each of them only once (RFC 2369 §3), so this
+/// list replaces them by its own.
 const LIST_FIELDS: [&str; 9] = [
     "List-Id",
     "List-Post",
@@ -61,8 +61,9 @@ impl MailingList<'_> {
         header::fields(section).any(is_own)
     }
 
-    /// Returns the message without the fields of other lists, and with the list as its author if `is_author`: the
-    /// true one then is in Reply-To. `None` if the message can stay as it is, with its signatures.
+    /// Returns the message without the fields of other lists. If `is_author` is set, the list replaces the
+    /// author in From, and the original author moves to Reply-To unless the message has that field. Returns
+    /// `None` if the message can stay unchanged, which keeps its signatures valid.
     pub fn adapted(&self, message: &[u8], is_author: bool) -> Option<Vec<u8>> {
         let section = &message[..header::length(message)];
         let is_foreign = |field: &header::Field<'_>| LIST_FIELDS.iter().any(|name| field.is(name));
@@ -110,8 +111,8 @@ pub fn one_click_fields(link: &str) -> String {
     format!("List-Unsubscribe: <{link}>\r\nList-Unsubscribe-Post: List-Unsubscribe=One-Click\r\n")
 }
 
-/// Returns whether a program has written the message in answer to another one (RFC 3834 §5.1), or says so in the way of
-/// older ones.
+/// Returns whether the message is an automatic reply, according to Auto-Submitted (RFC 3834 §5.1) or to the
+/// fields that older programs use.
 pub fn is_automatic_reply(section: &[u8]) -> bool {
     header::fields(section).any(|field| {
         let text = field.text().to_ascii_lowercase();

@@ -98,7 +98,8 @@ fn read_value<'v>(octets: &'v [u8], unbalanced: &mut usize) -> (ParameterValue<'
     let end = memchr::memchr(b';', octets).unwrap_or(octets.len());
     let plain = &octets[..end];
     let plain = match memchr::memchr(b'(', plain) {
-        // In the middle of a value it is part of an unquoted file name, such as `report (1).pdf`.
+        // Only a comment at the end is removed. In the middle of a value, parentheses are part of an unquoted
+        // file name, such as `report (1).pdf`.
         Some(open) if comment(&plain[open..]).is_some_and(|(_, rest)| rest.trim_ascii().is_empty()) => {
             &plain[..open]
         }

@@ -248,7 +248,7 @@ fn empty_part<'a>(header: Range<u64>) -> Part<'a> {
     }
 }
 
-/// Stores a Content field. Of repeated fields the first counts.
+/// Stores a Content field. If a field is repeated, the first one is used.
 fn take_content_field<'a>(
     part: &mut Part<'a>,
     content_type: &mut Option<&'a [u8]>,
@@ -351,7 +351,7 @@ fn become_text(part: &mut Part<'_>) {
     become_text_of(part);
 }
 
-/// Makes it a text part. Without any parameters it gets the default charset (RFC 2045 §5.2).
+/// Turns the part into a text part. If it has no parameters, it gets the default charset (RFC 2045 §5.2).
 fn become_text_of(part: &mut Part<'_>) {
     part.kind = Kind::Text;
     if part.parameters.is_empty() {

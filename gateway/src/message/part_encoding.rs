@@ -1,4 +1,4 @@
-//! Encodes bodies of parts as quoted-printable or base64, where they must not leave as they are.
+//! Encodes the bodies of parts as quoted-printable or base64 if they cannot be sent as they are.
 
 use std::ops::Range;
 
@@ -65,7 +65,7 @@ fn as_usize(range: &Range<u64>) -> Range<usize> {
 
 /// Encodes the body of a part; `None` if it must stay as it is.
 fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool) -> Option<EncodedBody> {
-    // RFC 2046 §5.2: other types of message/* permit no encoding either.
+    // RFC 2046 §5.2: like containers, the other message/* types must not be encoded.
     let is_leaf =
         matches!(part.kind, Kind::Text | Kind::Leaf) && !part.media_type.eq_ignore_ascii_case(b"message");
     if !is_leaf || !must_encode(body) {
@@ -79,7 +79,8 @@ fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool
         Encoding::Other(_) => return None,
     };
     let content = decoded.as_deref().unwrap_or(body);
-    // Quoted-printable needs two more octets for each one that it escapes, base64 a third of them all.
+    // Quoted-printable adds two octets for each octet that it escapes; base64 adds a third of the total
+    // length.
     let escaped = content.iter().filter(|octet| !is_plain(**octet)).count();
     Some(match part.encoding == Encoding::Base64 || escaped > content.len() / 6 {
         true => EncodedBody { octets: base64(content), encoding: "base64" },
@@ -132,8 +133,8 @@ fn quoted_printable(content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Returns a header section with this Content-Transfer-Encoding instead of its own. That of a message also
-/// gets MIME-Version if it has none.
+/// Returns the header section with its Content-Transfer-Encoding replaced by `encoding`. The header of a
+/// message also gets MIME-Version if it has none.
 fn with_encoding(section: &[u8], encoding: &str, is_message: bool) -> Vec<u8> {
     let mut out = format!("Content-Transfer-Encoding: {encoding}\r\n").into_bytes();
     if is_message && !header::fields(section).any(|field| field.is("MIME-Version")) {

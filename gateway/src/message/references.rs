@@ -21,7 +21,8 @@ pub fn message_ids(value: &[u8]) -> impl Iterator<Item = String> {
     })
 }
 
-/// Reads up to the closing bracket. Returns the identifier, empty if there is no bracket, and its length.
+/// Reads up to the closing bracket. Returns the identifier and the number of octets read. The identifier is
+/// empty if the bracket is missing.
 fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
     let (mut id, mut quoted, mut escaped) = (Vec::new(), false, false);
     for (at, octet) in octets.iter().enumerate() {
@@ -42,8 +43,9 @@ fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
     (Vec::new(), octets.len())
 }
 
-/// Returns the identifiers of the messages that this one answers, oldest first, separated by spaces: those of
-/// References, else the first one of In-Reply-To. Of a long list the first and the last ones are kept.
+/// Returns the identifiers of the messages that this message replies to, oldest first, separated by spaces.
+/// They come from References, or else from the first identifier in In-Reply-To. A long list is reduced to its
+/// first identifier and its last ones.
 pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
     let mut ids: Vec<String> = header::fields(section)
         .find(|field| field.is("References"))
@@ -59,7 +61,7 @@ pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
     ids.join(" ")
 }
 
-/// Stored field with the preview and, behind a NUL, the references. Releases without PREVIEW never read it.
+/// Stored field that contains the preview, a NUL, and the references. Releases without PREVIEW never read it.
 pub(super) struct PreviewField<'a> {
     pub(super) preview: Cow<'a, str>,
     /// `None` if an older release stored the summary.

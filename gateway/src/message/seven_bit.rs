@@ -9,7 +9,8 @@ use super::header::{self, Field};
 use super::structure::{Encoding, Part};
 use super::{address, encoded_word, line_length, parameter, part_encoding};
 
-/// Maximum length of a header line with encoded words, in octets (RFC 2047 §2). Others are folded there too.
+/// Maximum length of a header line with encoded words, in octets (RFC 2047 §2). Lines without encoded words
+/// are folded at the same length.
 const LINE_OCTETS: usize = 76;
 /// Octets of text in one encoded word: it then has 64 octets, and fits on the line after `Subject:`.
 const WORD_TEXT_OCTETS: usize = 39;
@@ -44,7 +45,8 @@ fn write_section(part: &Part<'_>, section: &[u8], out: &mut Vec<u8>) {
         let tokens = if !field.raw.is_ascii() {
             tokens(&field)
         } else if field.is("Content-Transfer-Encoding") && !part.is_type("multipart", "signed") {
-            // All other parts have become ASCII, or are encoded.
+            // Except in `multipart/signed`, every body is now ASCII or encoded, so `8bit` and `binary` become
+            // `7bit`.
             let declared = Encoding::from_value(field.text());
             if !matches!(declared, Encoding::EightBit | Encoding::Binary) {
                 continue;
@@ -58,7 +60,7 @@ fn write_section(part: &Part<'_>, section: &[u8], out: &mut Vec<u8>) {
         copied = field.offset + field.raw.len();
     }
     converted.extend_from_slice(&section[copied..]);
-    // What is left is in lines that are no field.
+    // Any remaining non-ASCII octets are in lines that are not fields.
     converted.iter_mut().filter(|octet| !octet.is_ascii()).for_each(|octet| *octet = b'?');
     line_length::fold(&converted, out);
 }
@@ -92,13 +94,13 @@ fn tokens(field: &Field<'_>) -> Vec<String> {
     }
 }
 
-/// Decodes encoded words. Control characters become spaces: a line end would start another field.
+/// Decodes encoded words. Control characters become spaces, because a line end would start another field.
 fn decoded(value: &[u8]) -> String {
     encoded_word::decode(value).chars().map(|one| if one.is_control() { ' ' } else { one }).collect()
 }
 
-/// Encodes the words of a text that are not ASCII. Those in a row are encoded together, since the space
-/// between two encoded words does not count (RFC 2047 §6.2).
+/// Encodes the non-ASCII words of a text. Consecutive ones are encoded together, since decoders drop the
+/// space between two encoded words (RFC 2047 §6.2).
 fn text(text: &str) -> Vec<String> {
     let (mut tokens, mut run) = (Vec::new(), String::new());
     for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -167,8 +169,8 @@ fn addresses(value: &[u8]) -> Vec<String> {
     tokens
 }
 
-/// Returns a mailbox. A local part that is not ASCII has no other form: such a mailbox becomes the name of an
-/// empty group, which shows it (RFC 6857 §3.1.8).
+/// Returns a mailbox in US-ASCII. A non-ASCII local part cannot be encoded, so such a mailbox becomes an
+/// empty group that shows the address in its name (RFC 6857 §3.1.8).
 pub(super) fn mailbox(name: Option<&[u8]>, local: &[u8], host: &[u8]) -> Vec<String> {
     let [local, host] = [local, host].map(decoded);
     let domain = match host.is_ascii() {
@@ -200,7 +202,7 @@ fn parameters(value: &[u8]) -> Vec<String> {
         let name: String = String::from_utf8_lossy(&name).chars().filter(char::is_ascii).collect();
         let text = super::charset::decode(b"", &value);
         tokens.push(match text.is_ascii() {
-            // RFC 2045 §5.1 permits fewer characters without quotes than RFC 5322 in an atom.
+            // An unquoted parameter value (RFC 2045 §5.1) permits fewer characters than an atom of RFC 5322.
             true => {
                 format!("{name}={}", quoted_unless(&text, |octet| is_atom(octet) && !b"/?=".contains(&octet)))
             }

@@ -158,7 +158,7 @@ impl Part<'_> {
             && self.media_subtype.eq_ignore_ascii_case(media_subtype.as_bytes())
     }
 
-    /// Returns a parameter of Content-Type; the name ignores case.
+    /// Returns a parameter of Content-Type, ignoring the case of its name.
     pub fn parameter(&self, name: &str) -> Option<&[u8]> {
         parameter::find(&self.parameters, name)
     }

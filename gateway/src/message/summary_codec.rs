@@ -21,8 +21,8 @@ impl<'a> Summary<'a> {
         self.encode_within(limits::SUMMARY_OCTETS)
     }
 
-    /// Returns the stored form without that limit. It has at most a few megabytes, as the number of parts and
-    /// fields is limited.
+    /// Returns the stored form, even if it exceeds [`limits::SUMMARY_OCTETS`]. It is a few megabytes long at
+    /// most, because the number of parts and fields is limited.
     pub fn encode_whole(&self) -> Bytes {
         self.encode_within(usize::MAX).unwrap_or_default()
     }

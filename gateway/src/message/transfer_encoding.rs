@@ -37,7 +37,8 @@ impl Decoder {
     }
 
     /// As [`Self::new`], for FETCH BINARY: also ends every line of text in CRLF, whatever the encoder did
-    /// (RFC 9051 §7.5.2). Not in charsets where an LF octet may be part of a character.
+    /// (RFC 9051 §7.5.2). Line endings are not changed in charsets where an LF octet may be part of a
+    /// character.
     pub fn for_part(part: &Part<'_>) -> Option<Self> {
         let has_lines = part.kind == Kind::Text && !is_wide(part.parameter("charset").unwrap_or_default());
         let line_ends = has_lines.then(CrlfRepair::default);

@@ -1,4 +1,5 @@
-//! The policy that holds for a domain: the announced one, or the cached one while it cannot be fetched.
+//! Finds the policy that applies to a domain: the announced policy, or the cached one while the announced
+//! policy cannot be fetched.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::dns::Resolver;
 use crate::limits;
 use crate::net::VerifiedTls;
 
-/// Finds policies. Clones share what is known.
+/// Finds policies. Clones share the caches.
 #[derive(Clone)]
 pub struct StsPolicies {
     resolver: Resolver,
@@ -22,7 +23,8 @@ pub struct StsPolicies {
     tls: VerifiedTls,
     /// Port of the policy hosts; 443 except in tests.
     port: u16,
-    /// Policies as last looked up, for a minute. Concurrent deliveries wait for the same lookup.
+    /// Result of the last lookup for each domain, cached for a minute. Concurrent deliveries wait for the
+    /// same lookup.
     current: AsyncCache<DomainName, Option<Arc<Policy>>>,
     /// Domains that were asked for their policy in the last minutes, with or without success.
     fetched: Cache<DomainName, ()>,
@@ -52,8 +54,8 @@ impl StsPolicies {
         self.current.get_with_by_ref(domain, self.look_up(domain, false)).await
     }
 
-    /// As [`Self::policy`], but fetches the policy again, unless that has just happened: it no longer matches
-    /// the domain's mail hosts.
+    /// Like [`Self::policy`], but fetches the policy again unless it was fetched a moment ago. Used when the
+    /// cached policy no longer matches the domain's mail hosts.
     pub async fn renewed_policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
         let policy = self.look_up(domain, true).await;
         self.current.insert(domain.clone(), policy.clone()).await;
@@ -67,7 +69,8 @@ impl StsPolicies {
         });
         let records = self.resolver.txt(&format!("_mta-sts.{domain}")).await.unwrap_or_default();
         let cached = stored.as_ref().and_then(|(stored, _)| Policy::parse(&stored.text)).map(Arc::new);
-        // A policy holds until it expires, even if its record disappears: an attacker may suppress it.
+        // A policy applies until it expires, even if its DNS record disappears, because an attacker may
+        // suppress the record.
         let Some(id) = announced_id(&records) else { return cached };
         let is_fresh = stored
             .as_ref()

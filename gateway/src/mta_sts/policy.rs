@@ -12,7 +12,7 @@ pub struct Policy {
     pub mode: Mode,
     /// Names of the mail hosts; `*.` at the beginning stands for one label.
     pub hosts: Vec<String>,
-    /// How long it holds.
+    /// How long the policy is valid.
     pub max_age: Duration,
 }
 
@@ -21,14 +21,14 @@ pub struct Policy {
 pub enum Mode {
     /// TLS with a valid certificate, to the hosts of the policy.
     Enforce,
-    /// Nothing yet.
+    /// `testing`: TLS is not required, but failures are reported.
     Testing,
-    /// Nothing.
+    /// `none`: TLS is not required.
     None,
 }
 
 impl Policy {
-    /// Parses the text of a policy; `None` if it is invalid. Of repeated fields the first one counts.
+    /// Parses the text of a policy; `None` if it is invalid. If a field is repeated, the first one is used.
     pub fn parse(text: &str) -> Option<Self> {
         let fields: Vec<(&str, &str)> = text
             .lines()
@@ -53,7 +53,7 @@ impl Policy {
         })
     }
 
-    /// Returns whether the policy has this mail host (RFC 8461 §4.1).
+    /// Returns whether the policy lists this mail host (RFC 8461 §4.1).
     pub fn allows(&self, host: &str) -> bool {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         self.hosts.iter().any(|pattern| match pattern.strip_prefix("*.") {

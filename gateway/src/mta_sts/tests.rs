@@ -97,7 +97,8 @@ async fn policy_is_cached_for_all_nodes() {
     first.policy(&domain()).await.expect("known");
     node("1").await.policy(&domain()).await.expect("cached");
     assert_eq!(requests(), 1);
-    // The policy holds although its record has disappeared, or the new one cannot be fetched.
+    // The cached policy still applies if its DNS record has disappeared, or if the new policy cannot be
+    // fetched.
     node("").await.policy(&domain()).await.expect("cached");
     server.set("404 Not Found", "text/plain", "");
     node("2").await.policy(&domain()).await.expect("cached");

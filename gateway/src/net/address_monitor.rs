@@ -34,7 +34,7 @@ impl AddressMonitor {
         Self { shared_sources, seen: Arc::default() }
     }
 
-    /// Counts a client once it has sent something, so that checks of open ports do not count.
+    /// Counts a client once it has sent something, so that port checks are not counted.
     pub(super) fn count(&self, client: IpAddr) {
         if self.is_hidden(client) {
             tracing::warn!(
@@ -47,7 +47,7 @@ impl AddressMonitor {
 
     /// Returns true once, when enough clients have come and their addresses seem to be hidden.
     fn is_hidden(&self, client: IpAddr) -> bool {
-        // Programs on this machine, such as monitoring, say nothing about the others.
+        // Programs on this machine, such as monitoring, say nothing about the addresses of other clients.
         if client.is_loopback() {
             return false;
         }

@@ -11,7 +11,7 @@ use super::certificates::{self, CertificateFiles, TlsError};
 #[derive(Debug)]
 pub(super) struct WatchedPair {
     pub(super) files: CertificateFiles,
-    /// Hash of what the last look found: the content of both files, or the error.
+    /// Hash of what the last refresh read: the content of both files, or the error.
     seen: Option<blake3::Hash>,
     pub(super) current: Option<Arc<CertifiedKey>>,
 }
@@ -21,9 +21,9 @@ impl WatchedPair {
         Self { files, seen: None, current: None }
     }
 
-    /// Loads the files. Returns `None` if the last look found the same. The content counts, not the metadata:
-    /// Kubernetes replaces the folder behind a symbolic link. If the files are not valid, the current
-    /// certificate stays in use.
+    /// Loads the files. Returns `None` if they are unchanged since the last call. Compares their content and
+    /// not their metadata, because Kubernetes replaces the folder behind a symbolic link. If the files are
+    /// not valid, the current certificate stays in use.
     pub(super) fn refresh(&mut self, provider: &CryptoProvider) -> Option<Result<(), TlsError>> {
         let contents = self.files.read();
         let found = match &contents {

@@ -11,7 +11,8 @@ use super::certificate_files::WatchedPair;
 pub struct IssuedCertificates {
     /// The first one is for clients that request no name or an unknown one.
     pub keys: Vec<Arc<CertifiedKey>>,
-    /// Whether they replace the default certificate from files, which is then only used without them.
+    /// Whether they replace the default certificate from files. That certificate is then used only while
+    /// `keys` is empty.
     pub replace_default: bool,
 }
 

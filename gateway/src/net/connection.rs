@@ -54,7 +54,7 @@ pub struct Connection {
     /// Set once the client has started compression.
     deflate: Option<Box<Deflate>>,
     permit: Option<ConnectionPermit>,
-    /// Sent if the connection must close for another one.
+    /// Sent to the client if the connection is evicted.
     busy_reply: &'static [u8],
 }
 
@@ -74,29 +74,29 @@ impl Connection {
         })
     }
 
-    /// Sets what the client gets if the connection must close for another one, with its line ending.
+    /// Sets the reply, with its line ending, that the client gets if the connection is evicted.
     pub(super) fn with_busy_reply(self, busy_reply: &'static [u8]) -> Self {
         Self { busy_reply, ..self }
     }
 
-    /// Returns what decides whether the connection must close for another one.
+    /// Returns the state that decides whether the connection is evicted in favour of a new one.
     pub fn eviction(&self) -> Option<&Eviction> {
         self.permit.as_ref().map(ConnectionPermit::eviction)
     }
 
-    /// Sets whether the connection is in use: only idle ones close for others.
+    /// Sets whether the connection is in use. Only idle connections are evicted.
     pub fn set_protected(&self, is_protected: bool) {
         self.eviction().into_iter().for_each(|eviction| eviction.set_protected(is_protected));
     }
 
-    /// Counts the connection for the account that has logged in, instead of its source. Returns false if the account has
-    /// too many connections: then the login must be refused.
+    /// Counts the connection towards the limit of the account that has logged in, instead of the limit of its
+    /// source. Returns false if the account has too many connections; the login must then be refused.
     #[must_use]
     pub fn count_for_account(&self, account: AccountId) -> bool {
         self.permit.as_ref().is_none_or(|permit| permit.count_for_account(account))
     }
 
-    /// Counts the connection for its source again, after the end of a login.
+    /// Counts the connection towards the limit of its source again, after the login has ended.
     pub fn count_for_source(&self) {
         self.permit.iter().for_each(ConnectionPermit::count_for_source);
     }
@@ -108,7 +108,7 @@ impl Connection {
 
     /// Waits for data and appends it to `input`. Returns the number of octets; 0 at the end of the stream.
     /// While waiting, no read buffer is allocated, and the memory of an empty `input` is released. Cancel
-    /// safe. Fails with `ConnectionAborted` if the connection must close for another one.
+    /// safe. Fails with `ConnectionAborted` if the connection is evicted.
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         let Self { stream, deflate, permit, .. } = self;
         let reading = async {
@@ -127,7 +127,8 @@ impl Connection {
             biased;
             octets = reading => octets?,
             () = evicted => {
-                // Best effort: the client may not read. On the heap, so that waiting connections stay small.
+                // Best effort, since the client may not be reading. The future is boxed, so that waiting
+                // connections use little memory.
                 let _ = Box::pin(self.write(self.busy_reply, CLOSE_TIMEOUT)).await;
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
@@ -153,8 +154,8 @@ impl Connection {
         writing.await
     }
 
-    /// Compresses everything from now on in both directions (RFC 4978). `input` has what the client has already
-    /// sent after its command.
+    /// Compresses everything from now on in both directions (RFC 4978). `input` contains what the client has
+    /// already sent after its command.
     pub fn start_compression(&mut self, input: &mut BytesMut) {
         self.deflate = Some(Box::new(Deflate::new(std::mem::take(input))));
     }
@@ -171,7 +172,7 @@ impl Connection {
         self.handshake(tls).await
     }
 
-    /// Does a TLS handshake as the server. Fails with `TimedOut` if the connection must close for another one.
+    /// Does a TLS handshake as the server. Fails with `TimedOut` if the connection is evicted.
     pub(super) async fn handshake(&mut self, tls: &ServerTls) -> io::Result<()> {
         let eviction = self.eviction().cloned().unwrap_or_default();
         tokio::select! {
@@ -181,7 +182,8 @@ impl Connection {
     }
 }
 
-/// Reads and decompresses; returns the number of decompressed octets. While it waits, there is no compressor.
+/// Reads and decompresses; returns the number of decompressed octets. Frees the compressor before it waits
+/// for input.
 async fn read_compressed(
     stream: &mut Stream,
     deflate: &mut Deflate,
@@ -202,7 +204,7 @@ async fn read_compressed(
     }
 }
 
-/// Returns the address with IPv4 in its own form, which sockets for both versions map into IPv6.
+/// Converts an IPv4-mapped IPv6 address, as dual-stack sockets report it, to plain IPv4.
 pub(super) fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }

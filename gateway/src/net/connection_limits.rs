@@ -1,10 +1,11 @@
 //! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network. Providers
 //! assign networks of different sizes to a customer, so a /64, a /56 and a /48 have a limit each.
 //!
-//! After a login a connection counts for its account instead, so that all people of an office can share an address.
+//! After a login a connection counts towards the limit of its account instead, so that all people of an
+//! office can share an address.
 //!
-//! At the total limit a new connection replaces an idle one of the network with most connections, so that no client
-//! can close the port to others.
+//! At the total limit a new connection evicts an idle connection of the network with the most connections, so
+//! that no client can lock others out of the port.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -44,19 +45,20 @@ struct Held {
     connections: BTreeMap<u64, OpenConnection>,
     /// Connections of each source; entries at 0 are removed.
     networks: HashMap<Network, usize>,
-    /// The same for accounts. A connection counts either here or there.
+    /// Connections of each account. A connection is counted either here or in `networks`.
     accounts: HashMap<AccountId, usize>,
-    /// Idle connections of the busiest networks at the last search, which looks at all connections. The next one to
-    /// be evicted is the last.
+    /// Idle connections of the busiest networks, as found by the last search through all connections. The
+    /// last element is evicted next.
     evictable: Vec<u64>,
-    /// Number of clients for which this result still counts if it has nothing for them.
+    /// How many more clients are refused without a new search if `evictable` has no connection to evict for
+    /// them.
     uses: usize,
 }
 
 #[derive(Debug)]
 struct OpenConnection {
     peer: IpAddr,
-    /// The account that it counts for, instead of its source.
+    /// The account that the connection is counted for instead of its source.
     account: Option<AccountId>,
     eviction: Eviction,
 }
@@ -111,8 +113,8 @@ impl Held {
         }
     }
 
-    /// Closes the oldest idle connection of the busiest network, unless `peer` has as many there. Returns whether
-    /// there is one.
+    /// Closes the oldest idle connection of the busiest network, unless the network of `peer` has at least as
+    /// many connections. Returns whether a connection was closed.
     fn evict_from_busiest(&mut self, peer: IpAddr) -> bool {
         if !self.has_evictable(peer) {
             if self.uses > 0 {
@@ -131,7 +133,7 @@ impl Held {
         evicted
     }
 
-    /// Returns whether the next evictable connection is of a busier network than `peer`.
+    /// Returns whether the next evictable connection belongs to a busier network than that of `peer`.
     fn has_evictable(&mut self, peer: IpAddr) -> bool {
         while let Some(number) = self.evictable.last() {
             match self.connections.get(number).filter(|one| !one.eviction.is_protected()) {
@@ -144,7 +146,8 @@ impl Held {
         false
     }
 
-    /// Searches so many evictable connections that the search costs each client the same, however many are open.
+    /// Refills `evictable`. The number of connections that it keeps grows with the number of open
+    /// connections, so that the average cost of the search per client stays constant.
     fn find_evictable(&mut self) {
         let idle = self.connections.iter().filter(|(_, one)| !one.eviction.is_protected());
         let mut idle: Vec<_> =
@@ -208,7 +211,8 @@ impl ConnectionLimits {
         Self::from_inner(Inner { whole: Some(whole.clone()), ..self.inner.without_connections() })
     }
 
-    /// Returns new limits with the same values. A source at its limit loses its oldest idle connection for a new one.
+    /// Returns new limits with the same values. If a source is at its limit, a new connection evicts that
+    /// source's oldest idle connection.
     pub fn replacing_in_source(&self) -> Self {
         Self::from_inner(Inner { replaces_in_source: true, ..self.inner.without_connections() })
     }
@@ -268,14 +272,14 @@ impl Inner {
 }
 
 impl ConnectionPermit {
-    /// Returns whether and when the connection must close for another one.
+    /// Returns the state that decides whether and when the connection is evicted.
     pub fn eviction(&self) -> &Eviction {
         &self.eviction
     }
 
-    /// Counts the connection for the account instead of its source, up to [`ACCOUNT_CONNECTIONS`]. A further one stays
-    /// with its source. Returns false if it takes a place there that is reserved for other accounts: then its login must
-    /// be refused.
+    /// Counts the connection for the account instead of its source, up to [`ACCOUNT_CONNECTIONS`]. Further
+    /// connections of the account remain counted for their source. Returns false if such a connection uses
+    /// the part of the source's limit that is reserved for other accounts; its login must then be refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
         let inner = &*self.permits.inner;
         let mut held = inner.held.lock();

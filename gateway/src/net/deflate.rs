@@ -1,6 +1,6 @@
-//! Compression of a connection in both directions with DEFLATE (RFC 4978, RFC 1951). The compressor takes about
-//! 300 KiB, so it exists only while there is something to send. The other side needs nothing for that: what a new
-//! one writes does not refer to earlier data.
+//! Compression of a connection in both directions with DEFLATE (RFC 4978, RFC 1951). The compressor takes
+//! about 300 KiB, so it exists only while there is something to send. The peer does not notice when the
+//! compressor is replaced, because the output of a new compressor does not refer to earlier data.
 
 use std::io;
 
@@ -59,8 +59,8 @@ impl Deflate {
         Ok(0)
     }
 
-    /// Compresses octets from the start of `rest` into the returned buffer, and flushes at its end. Returns `None`
-    /// when all is done.
+    /// Compresses octets from the start of `rest` into the returned buffer, and flushes at the end of `rest`.
+    /// Returns `None` once everything is compressed and flushed.
     pub(super) fn deflate(
         &mut self,
         rest: &mut &[u8],

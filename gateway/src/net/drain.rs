@@ -25,7 +25,8 @@ struct Inner {
     period: Mutex<Option<(Instant, Instant)>>,
 }
 
-/// Random time in the first half of the grace period; stays the same however often a session waits for it.
+/// Random time in the first half of the grace period. It stays the same no matter how often a session waits
+/// for it.
 #[derive(Debug, Clone, Copy)]
 pub struct ShutdownSlot(f32);
 
@@ -47,7 +48,8 @@ impl Drain {
         self.inner.started.is_cancelled()
     }
 
-    /// Waits until the shutdown starts: then finish current work and accept nothing new.
+    /// Waits until the shutdown starts. The caller should then finish its current work and accept nothing
+    /// new.
     pub async fn started(&self) {
         self.inner.started.cancelled().await;
     }

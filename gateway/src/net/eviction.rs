@@ -18,7 +18,8 @@ struct Shared {
 }
 
 impl Eviction {
-    /// Sets whether the connection is protected: it is after a login, and during a mail transaction.
+    /// Sets whether the connection is protected from eviction. Connections are protected after a login and
+    /// during a mail transaction.
     pub fn set_protected(&self, is_protected: bool) {
         self.shared.is_protected.store(is_protected, Ordering::Relaxed);
     }

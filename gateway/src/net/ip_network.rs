@@ -73,8 +73,8 @@ impl<'de> Deserialize<'de> for Network {
 /// applies to them.
 const CUSTOMER_NETWORKS: [(u8, usize); 3] = [(64, 1), (56, 4), (48, 8)];
 
-/// Returns the networks that connections and failures of this address count for. Each has a multiple of the limit
-/// per source.
+/// Returns the networks for which connections and failures of this address are counted. Each comes with the
+/// factor by which the limit per source is multiplied for it.
 pub fn source_networks(address: IpAddr) -> impl Iterator<Item = (Network, usize)> {
     let address = address.to_canonical();
     let networks = if address.is_ipv4() { &[(32, 1)][..] } else { &CUSTOMER_NETWORKS[..] };

@@ -41,9 +41,10 @@ struct Admission {
 
 /// An accepted connection.
 enum Accepted {
-    /// Of a client.
+    /// A connection from a client.
     Client(Connection),
-    /// Of a load balancer that has not sent its header yet; `None` if the connection is not served.
+    /// A connection from a load balancer that has not sent its PROXY header yet. The future returns `None` if
+    /// the connection is not served.
     Balancer(BoxFuture<'static, Option<Connection>>),
 }
 
@@ -177,7 +178,7 @@ impl Admission {
     }
 }
 
-/// Returns whether accept failed because of this one connection, not of the listener.
+/// Returns whether accept failed because of this one connection, and not because of the listener.
 fn is_of_the_connection(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)

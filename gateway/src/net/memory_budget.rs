@@ -1,9 +1,10 @@
 //! Memory budget for message data of all sessions. It only counts octets and allocates nothing.
 //!
 //! Reservations are granted in FIFO order, so that small ones cannot starve a large one. After a timeout the
-//! caller gets an error, and its client a temporary failure. What exceeds 1 MiB per reservation is limited to
-//! three quarters of the budget in total. The rest stays available for small reservations, even while large
-//! ones are held or waiting. Of that part a client gets a quarter, or a single reservation of any size.
+//! caller gets an error, and its client a temporary failure. The part of a reservation above 1 MiB counts as
+//! large, and all large parts together may use three quarters of the budget. The rest stays available for
+//! small reservations, even while large ones are held or waiting. One client may use a quarter of the memory
+//! for large parts, or hold a single reservation of any size.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -29,9 +30,10 @@ pub struct MemoryBudget {
     /// Units that reservations hold above [`SMALL_UNITS`].
     large: Arc<Semaphore>,
     large_units: usize,
-    /// Share of the large units for each client that uses some, by its largest network.
+    /// Each client's share of the large units, keyed by the client's largest network. Only clients that use
+    /// large units have an entry.
     clients: Arc<Mutex<HashMap<Network, Arc<Semaphore>>>>,
-    /// Networks in which many clients share an address: they have no share.
+    /// Networks in which many clients share an address. The share per client does not apply there.
     shared_sources: Arc<[Network]>,
 }
 
@@ -66,7 +68,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Exempts clients in these networks from the share per client: many of them have the same address.
+    /// Exempts clients in these networks from the share per client, because many of them have the same
+    /// address.
     pub fn with_shared_sources(self, networks: Arc<[Network]>) -> Self {
         Self { shared_sources: networks, ..self }
     }
@@ -181,8 +184,8 @@ impl Reservation {
         grown
     }
 
-    /// Acquires the part above 1 MiB first. Large reservations wait for each other there, where they do not
-    /// block small ones.
+    /// Acquires the part above 1 MiB first. Large reservations therefore wait for each other at the semaphore
+    /// `large`, where they do not block small reservations.
     async fn take(&mut self, units: usize) -> Result<(), Exhausted> {
         let all_large = units.saturating_sub(SMALL_UNITS);
         let of_client =
@@ -202,7 +205,7 @@ impl Reservation {
         self.shrink_large(units);
     }
 
-    /// Releases what a reservation of `units` does not need of the part for large ones.
+    /// Releases the large units that a reservation of `units` does not need.
     fn shrink_large(&mut self, units: usize) {
         let large = units.saturating_sub(SMALL_UNITS);
         give_back(large, &mut self.large);

@@ -18,17 +18,18 @@ const V2_FIXED_OCTETS: usize = 16;
 pub(super) struct ProxyHeader {
     /// Length in octets.
     pub(super) length: usize,
-    /// Address of the client; `None` if the balancer speaks for itself, as in health checks (LOCAL, UNKNOWN).
+    /// Address of the client; `None` if the balancer opened the connection on its own behalf, as in health
+    /// checks (LOCAL, UNKNOWN).
     pub(super) client: Option<SocketAddr>,
 }
 
 /// Why a connection does not begin with a valid header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ProxyHeaderError {
-    /// Something else begins here.
+    /// The input does not begin with a PROXY signature.
     #[error("the connection begins without a PROXY header")]
     Missing,
-    /// The header violates the grammar, or is not one of a TCP connection.
+    /// The header violates the grammar, or does not describe a TCP connection.
     #[error("the PROXY header is malformed")]
     Malformed,
     /// The header exceeds the limit of its version.
@@ -79,7 +80,7 @@ fn version_2(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
     // Addresses, then TLVs, which are skipped.
     let Some(rest) = octets.get(V2_FIXED_OCTETS..length) else { return Ok(None) };
     let client = match (fixed[12], fixed[13]) {
-        // LOCAL, whatever the rest says.
+        // The command is LOCAL, so the rest of the header is ignored.
         (0x20, _) => None,
         // PROXY for a connection without IP addresses: unspecified, or a Unix socket.
         (0x21, 0x00 | 0x31) => None,
@@ -102,8 +103,8 @@ where
     Ok(SocketAddr::new(ip.into(), port))
 }
 
-/// Checks the parser on any octets: a header ends at the same place however much has arrived, and what
-/// follows it changes nothing.
+/// Checks the parser on arbitrary octets: a header must end at the same position no matter how much input has
+/// arrived, and the octets after it must not change the result.
 #[cfg(any(test, fuzzing))]
 pub fn check(octets: &[u8]) {
     let whole = parse(octets);
@@ -116,7 +117,7 @@ pub fn check(octets: &[u8]) {
         match parse(&octets[..arrived]) {
             Ok(None) => {}
             Ok(Some(header)) => panic!("{header:?} ends before {whole:?}"),
-            // An error does not wait for the rest, and never becomes a header.
+            // If a prefix is rejected, the whole input must be rejected with the same error.
             Err(error) => assert_eq!(whole, Err(error)),
         }
     }

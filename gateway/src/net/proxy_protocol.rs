@@ -14,8 +14,8 @@ use crate::limits::{
 };
 use crate::log_rate_limit::LogRateLimit;
 
-/// The trusted load balancers. Only their headers are read: to others a PROXY header is ordinary input of the
-/// protocol.
+/// The trusted load balancers. Only their PROXY headers are read. A PROXY header from any other peer is
+/// treated as ordinary protocol input.
 #[derive(Debug)]
 pub struct ProxyProtocol {
     balancers: Vec<Network>,
@@ -47,13 +47,13 @@ impl ProxyProtocol {
         self.balancers.iter().any(|network| network.contains(peer))
     }
 
-    /// Returns the permit to wait for a header; `None` if too many connections do.
+    /// Returns the permit to wait for a header; `None` if too many connections are already waiting.
     pub(super) fn acquire(&self, balancer: IpAddr) -> Option<ConnectionPermit> {
         self.waiting.acquire(balancer)
     }
 
-    /// Reads the header and returns the client's address, or the balancer's if it speaks for itself. Returns
-    /// `None` if the connection must be closed.
+    /// Reads the header and returns the client's address, or the balancer's address if it connects on its own
+    /// behalf. Returns `None` if the connection must be closed.
     pub(super) async fn client_address(
         &self,
         socket: &mut TcpStream,
@@ -90,7 +90,7 @@ async fn read_header(socket: &mut TcpStream) -> Result<ProxyHeader, HeaderFailur
             return Err(HeaderFailure::Closed);
         }
         let header = proxy_header::parse(&octets[..length + arrived])?;
-        // Without its end, everything that has arrived belongs to the header.
+        // If the header is still incomplete, everything that has arrived belongs to it.
         let end = header.map_or(length + arrived, |header| header.length);
         socket.read_exact(&mut octets[length..end]).await.map_err(closed)?;
         length = end;

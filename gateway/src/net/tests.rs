@@ -144,7 +144,8 @@ fn serve_behind(
     serve_on((listener.behind(Arc::new(proxies)), address), tls).0
 }
 
-/// Sends these pieces and returns the reply, which ends with the connection or has `octets`.
+/// Sends these pieces and returns the reply. Reads until the connection closes or `octets` octets have
+/// arrived.
 async fn reply(address: SocketAddr, pieces: &[&[u8]], octets: usize) -> (String, TcpStream) {
     let mut socket = TcpStream::connect(address).await.expect("listening");
     socket.set_nodelay(true).expect("a socket");

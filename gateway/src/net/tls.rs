@@ -1,6 +1,6 @@
 //! Server-side TLS configuration for all protocols: certificates selected by SNI, and loaded again when their
-//! files change. TLS 1.2 and 1.3 with aws-lc-rs, always passed explicitly instead of rustls' process-wide
-//! default.
+//! files change. Supports TLS 1.2 and 1.3. The cryptography provider, aws-lc-rs, is always passed explicitly;
+//! rustls' process-wide default is not used.
 
 use std::io;
 use std::path::PathBuf;
@@ -50,8 +50,8 @@ pub fn load_certificate(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, T
 
 impl ServerTls {
     /// Loads the default certificate, for clients that request no name or an unknown one. The certificates of
-    /// `domains` are chosen by the names in them. They are loaded by [`ServerTls::refresh`], so that one that
-    /// is not valid leaves the others in use.
+    /// `domains` are chosen by the names in them. They are loaded by [`ServerTls::refresh`], so that an
+    /// invalid certificate does not prevent the use of the others.
     pub fn from_files(default: CertificateFiles, domains: Vec<CertificateFiles>) -> Result<Self, TlsError> {
         let mut default = WatchedPair::new(default);
         default.refresh(&crypto_provider()).unwrap_or(Ok(()))?;
@@ -77,16 +77,17 @@ impl ServerTls {
         Ok(Self { config: Arc::new(config), certificates, sources, challenges: TlsChallenges::default() })
     }
 
-    /// Returns the same certificates for a port that serves these protocols (ALPN, RFC 7301). A client that offers only
-    /// others fails in the handshake: someone else has led it here. Most mail programs offer none.
+    /// Returns the same certificates for a port that serves these protocols (ALPN, RFC 7301). If a client
+    /// offers only other protocols, the handshake fails, because its connection must have been redirected to
+    /// this port. Most mail programs do not use ALPN.
     pub fn for_protocols(&self, names: &[&str]) -> Self {
         let mut config = ServerConfig::clone(&self.config);
         config.alpn_protocols = names.iter().map(|name| name.as_bytes().to_vec()).collect();
         Self { config: Arc::new(config), ..self.clone() }
     }
 
-    /// Loads the files that have changed since the last look, and returns them. Where they are not
-    /// valid, the current certificate stays in use. Reads files, which may block.
+    /// Loads the files that have changed since the last call, and returns them. If a pair of files is not
+    /// valid, its current certificate stays in use. Reads files, which may block.
     pub fn refresh(&self) -> Vec<LoadedFiles> {
         let (provider, mut sources) = (crypto_provider(), self.sources.lock());
         let refresh = |pair: &mut WatchedPair| Some((pair.files.clone(), pair.refresh(&provider)?));
@@ -105,7 +106,7 @@ impl ServerTls {
         self.certificates.replace(sources.in_use());
     }
 
-    /// Returns the certificates in use; none if the only one was not loaded from files.
+    /// Returns the certificates in use. A certificate from [`Self::from_pem`] is not included.
     pub fn loaded(&self) -> Vec<Arc<CertifiedKey>> {
         self.sources.lock().in_use()
     }
@@ -179,7 +180,7 @@ mod tests {
         assert_ne!(served(&tls), before);
     }
 
-    /// As Kubernetes updates a mounted Secret.
+    /// Replaces the files in the way that Kubernetes updates a mounted Secret.
     #[test]
     fn certificate_behind_replaced_link_is_loaded() {
         let folder = tempfile::tempdir().expect("a folder");

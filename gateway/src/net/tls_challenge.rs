@@ -34,7 +34,8 @@ impl TlsChallenges {
         let _ = self.responder.set(responder);
     }
 
-    /// Does a handshake with `config`. A challenge is answered and its connection closed: that is an error.
+    /// Does a handshake with `config`. If the handshake is a challenge, answers it, closes the connection and
+    /// returns an error.
     pub(super) async fn accept(
         &self,
         socket: TcpStream,
@@ -55,7 +56,7 @@ impl TlsChallenges {
     }
 }
 
-/// Returns the name that a challenge is about; `None` for other handshakes.
+/// Returns the server name that a challenge validates; `None` for other handshakes.
 fn challenged_name(hello: &ClientHello<'_>) -> Option<String> {
     let is_challenge = hello.alpn()?.eq([CHALLENGE_PROTOCOL]);
     hello.server_name().filter(|_| is_challenge).map(str::to_owned)

@@ -1,4 +1,5 @@
-//! Results of a message's recipients during one delivery attempt. Each host changes those that are not final yet.
+//! Results of a message's recipients during one delivery attempt. Each host that is tried can change the
+//! results that are not final yet.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,17 +11,18 @@ use crate::deliver::RecipientFailure;
 pub(super) struct AttemptResults {
     /// In the order of the request's recipients, including temporary failures.
     results: Vec<Option<RecipientResult>>,
-    /// Permanent refusals over IPv6 that IPv4 may avoid, by recipient; see [`Self::set`].
+    /// Permanent refusals over IPv6 that a retry over IPv4 may avoid, by recipient; see [`Self::set`].
     refused_over_ipv6: BTreeMap<usize, RecipientFailure>,
     /// Whether the current host has an IPv4 address.
     pub(super) host_has_ipv4: bool,
     /// Whether this machine has no IPv4 network.
     pub(super) is_without_ipv4: bool,
-    /// The last 5xx greeting: that server accepts no mail from this one.
+    /// The last 5xx greeting, which means that the server accepts no mail from this server.
     rejected_greeting: Option<RecipientFailure>,
     /// Why the last host cannot protect a message as its sender requires.
     unprotected: Option<RecipientFailure>,
-    /// Whether the configuration names the hosts: if they reject mail, it waits for a correction.
+    /// Whether the configuration names the hosts. If such hosts reject the connection, the mail waits until
+    /// the configuration is corrected.
     pub(super) is_configured_host: bool,
     /// Whether a later attempt may succeed: a host was skipped, or failed in another way than with a 5xx
     /// greeting or for lack of protection.
@@ -63,9 +65,9 @@ impl AttemptResults {
         self.results.iter().any(|result| matches!(result, Some(RecipientResult::Relayed { .. })))
     }
 
-    /// Sets the result that a server at this address gives a recipient. A refusal for reasons of policy (5.7.z) is
-    /// temporary if it came over IPv6 and the host has an IPv4 address: some servers refuse IPv6 clients without a PTR
-    /// record for good, and accept them over IPv4.
+    /// Sets the result that a server at this address gives a recipient. A refusal for reasons of policy
+    /// (5.7.z) is temporary if it came over IPv6 and the host has an IPv4 address. Some servers permanently
+    /// refuse IPv6 clients without a PTR record, but accept the same clients over IPv4.
     pub(super) fn set(&mut self, index: usize, result: RecipientResult, address: SocketAddr) {
         let result = match result {
             RecipientResult::Refused(refusal)
@@ -89,7 +91,8 @@ impl AttemptResults {
         }
     }
 
-    /// Records that the current host cannot protect the message. Another one may.
+    /// Records that the current host cannot provide the TLS that the sender requires. Another host may
+    /// provide it.
     pub(super) fn cannot_protect(&mut self, failure: RecipientFailure) {
         self.fail_pending(&failure.clone().into_temporary());
         self.unprotected = Some(failure);

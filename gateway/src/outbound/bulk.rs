@@ -1,7 +1,9 @@
-//! Lets personal mail overtake bulk mail: that of mailing lists, and that of a sender with many messages at once.
+//! Lets personal mail overtake bulk mail. Bulk mail is mail of mailing lists, and mail of a sender with many
+//! messages at once.
 //!
-//! Bulk mail needs a permit of its own before the one that all mail needs, with the same limits. So it uses all
-//! connections while there is no other mail, but it waits here, and never in front of other mail.
+//! Bulk mail must get a bulk permit before it asks for the delivery permit that all mail needs. Both kinds of
+//! permits have the same limits, so bulk mail can use all connections while there is no other mail. Excess
+//! bulk mail waits for the bulk permit, so it does not queue in front of other mail.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -15,7 +17,7 @@ use crate::limits;
 /// Recognizes bulk mail, and makes it wait.
 pub(super) struct BulkMail {
     deliveries: Concurrency,
-    /// Deliveries that run or wait, by sender. Has no zeros.
+    /// Number of running and waiting deliveries of each sender. Entries are removed at zero.
     in_progress: Mutex<HashMap<SenderKey, usize>>,
 }
 
@@ -48,8 +50,8 @@ impl BulkMail {
         Self { deliveries: Concurrency::new(limits), in_progress: Mutex::default() }
     }
 
-    /// Waits for the turn of a delivery if it is bulk mail: if `is_bulk` says so, or if its sender has many others in
-    /// progress.
+    /// Waits for a bulk permit if the delivery is bulk mail. That is the case if `is_bulk` is set, or if the
+    /// sender has many other deliveries in progress.
     pub(super) async fn permit(
         &self,
         destination: &str,

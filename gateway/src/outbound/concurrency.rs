@@ -1,8 +1,10 @@
-//! Limits parallel deliveries, in total and per destination, and those that wait for their turn.
+//! Limits parallel deliveries, in total and per destination, and limits the deliveries that wait for their
+//! turn.
 //!
-//! A destination may use as many places for waiting deliveries as remain free. So each further slow destination gets
-//! fewer, and there is always one left for another. A delivery without a place returns to the queue, and comes back
-//! when its destination probably has time for it.
+//! All destinations share a fixed number of places for waiting deliveries. A destination gets another place
+//! only while it holds fewer places than remain free. So each further slow destination gets fewer places, and
+//! some are left for other destinations. A delivery that gets no place returns to the queue, and is retried
+//! when its destination is likely to have capacity.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,11 +20,11 @@ use crate::limits;
 /// Maximum numbers of deliveries.
 #[derive(Clone, Copy)]
 pub(super) struct ConcurrencyLimits {
-    /// In parallel.
+    /// Parallel deliveries in total.
     pub(super) connections: usize,
-    /// In parallel to one destination.
+    /// Parallel deliveries to one destination.
     pub(super) per_destination: usize,
-    /// That wait, for all destinations together.
+    /// Waiting deliveries, for all destinations together.
     pub(super) waiting: usize,
 }
 
@@ -42,7 +44,8 @@ struct DestinationLimit {
     pace: Mutex<Pace>,
 }
 
-/// Spreads the retries of deliveries that found no place to wait: they return twice as fast as deliveries end.
+/// Spreads the retries of deliveries that found no place to wait. Retries are scheduled at twice the rate at
+/// which deliveries finish.
 pub(super) struct Pace {
     /// Average time between the ends of two deliveries.
     interval: Duration,
@@ -50,7 +53,7 @@ pub(super) struct Pace {
     next_retry: Instant,
 }
 
-/// Too many deliveries wait already; time until the next attempt.
+/// Too many deliveries are already waiting. Contains the time until the next attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Busy(pub(super) Duration);
 
@@ -149,7 +152,7 @@ impl Concurrency {
         }
         let now = Instant::now();
         if destinations.len() >= limits::HOSTS_TRACKED {
-            // Unused entries hold no state worth keeping, unless deliveries will return for them.
+            // Drop unused entries, except those that have retries scheduled in the future.
             destinations.retain(|_, one| Arc::strong_count(one) > 1 || one.pace.lock().next_retry > now);
         }
         let one = Arc::new(DestinationLimit {

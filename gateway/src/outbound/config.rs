@@ -17,10 +17,11 @@ pub struct OutboundConfig {
     pub connections_per_destination: usize,
     /// Maximum number of parallel deliveries in total.
     pub connections: usize,
-    /// Maximum number of deliveries that wait, in total. A destination gets a part of them, so that a slow one does
-    /// not block others; further deliveries return to the queue for some seconds. Bulk mail has as many of its own.
+    /// Maximum number of waiting deliveries, in total. A destination may use only a part of them, so that a
+    /// slow destination does not block others; further deliveries return to the queue for some seconds. Bulk
+    /// mail has a separate limit of the same size.
     pub waiting: usize,
-    /// What replies of receivers ask for, besides those that are known.
+    /// Rules for interpreting the replies of receivers, in addition to the built-in rules.
     pub replies: Vec<ReplyRule>,
     /// Maximum number of recipients in one transaction. Servers must accept at least 100 (RFC 5321
     /// §4.5.3.1.8).

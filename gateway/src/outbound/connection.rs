@@ -77,8 +77,8 @@ impl From<ConnectionError> for TransactionError {
 }
 
 impl TransactionError {
-    /// Returns whether the server may only have closed an idle connection, so that a new one can be tried at
-    /// once.
+    /// Returns whether the cause may only be that the server closed an idle connection. A new connection can
+    /// then be tried at once.
     pub(super) fn is_stale(&self) -> bool {
         let closed = matches!(
             self.why,
@@ -95,7 +95,7 @@ impl TransactionError {
 pub(super) struct ConnectOptions<'a> {
     pub(super) host: &'a str,
     pub(super) address: SocketAddr,
-    /// For source addresses without a name of their own.
+    /// Name to send in EHLO if the source address has no name of its own.
     pub(super) helo_name: &'a str,
     pub(super) rule: &'a RouteRule,
     /// Selects the source address.
@@ -134,7 +134,7 @@ impl ConnectOptions<'_> {
 
 /// State of a transaction before the final dot.
 enum Progress {
-    /// The server does not want the message.
+    /// The server has refused the transaction before the message was sent.
     Answered(client::TransactionReplies),
     /// The last octets of the message are left to be sent, with the dot.
     Unsent(Vec<u8>),
@@ -154,7 +154,7 @@ pub(super) struct ClientConnection {
     tls_policy: TlsPolicy,
     /// See [`RouteRule::required_by`].
     required_by: Option<TlsRequirement>,
-    /// Name of the host, which its certificate has proved if the route requires that.
+    /// Name of the host. It was verified against the certificate if the route requires that.
     pub(super) host: String,
     pub(super) transactions: u32,
     /// When it last became idle.
@@ -177,7 +177,8 @@ impl ClientConnection {
             route_id: dial.rule.id,
             first_source,
             is_secured: false,
-            // Not `dial.tls`: it may require TLS where certificates are not verified.
+            // Use the route's policy, not `dial.tls`, which can be `Required` even if the route does not
+            // verify certificates.
             tls_policy: dial.rule.config.tls,
             required_by: dial.rule.required_by,
             host: dial.host.to_owned(),
@@ -238,7 +239,7 @@ impl ClientConnection {
 
     /// Sends pending output and reads replies until the state machine needs something else.
     async fn step(&mut self) -> Result<Step, ConnectionError> {
-        // A deadline for the whole reply: a server could send it octet by octet.
+        // The deadline applies to the whole reply, because a server could send it octet by octet.
         let (mut replies, mut deadline) = (self.client.replies(), None);
         loop {
             let step = self.client.handle(&mut self.input);
@@ -263,8 +264,9 @@ impl ClientConnection {
         }
     }
 
-    /// Sends one message. Calls `may_end` before the final dot, after which the other server is responsible. `time`
-    /// ends before the dot: afterwards only the timeout for the reply counts, since the message would be sent twice.
+    /// Sends one message. Calls `may_end` before the final dot, after which the other server is responsible.
+    /// `time` applies only up to the dot. After the dot only the reply timeout applies, because giving up
+    /// early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
         request: OutgoingTransaction,

@@ -20,7 +20,7 @@ pub(super) struct ConnectionCache {
 
 #[derive(Default)]
 struct Idle {
-    /// Oldest first. Boxed, because taking one moves its neighbours.
+    /// Oldest first. The connections are boxed, because removing one from the middle moves its neighbours.
     sessions: VecDeque<Box<ClientConnection>>,
     /// Set at shutdown: further connections are not cached.
     is_closed: bool,
@@ -38,8 +38,8 @@ impl ConnectionCache {
     }
 
     /// Removes and returns the most recently used idle connection of the route to the address. If the route
-    /// verifies certificates, the connection must have verified that of this host. Its source address must be the one for
-    /// the sender.
+    /// verifies certificates, the connection must have verified the certificate for this host name. It must
+    /// also use the source address that is selected for the sender.
     pub(super) fn take_idle(
         &self,
         rule: &RouteRule,

@@ -36,7 +36,8 @@ impl Connector {
     ) -> Result<ClientConnection, ConnectionError> {
         let is_optional = job.request.sender_tls == SenderTls::Optional;
         let tls = match rule.config.tls {
-            // If it fails now, someone on the way may prevent it.
+            // TLS has worked with this address recently. If it fails now, an attacker may be forcing a
+            // downgrade, so require it.
             TlsPolicy::Opportunistic if !is_optional && self.hosts.had_tls(address) => TlsPolicy::Required,
             TlsPolicy::Opportunistic if self.hosts.is_without_tls(address) => TlsPolicy::Off,
             policy => policy,

@@ -77,7 +77,7 @@ impl Content {
         let (octets, memory) = match &self.body {
             Body::Loaded(octets) => (octets.clone(), None),
             Body::Stored { reader, budget } => {
-                // The message, and its new form, which is at most half as long again.
+                // Reserve memory for the message and for its converted form, which is at most 50% longer.
                 let octets = usize::try_from(reader.len() / 2 * 5).unwrap_or(usize::MAX);
                 let octets = octets.min(budget.max_reservation_octets());
                 let memory = budget.reserve(octets, limits::QUEUE_MEMORY_TIMEOUT).await;
@@ -86,7 +86,8 @@ impl Content {
             }
         };
         let convert = async |octets: Bytes| {
-            // Only an address needs SMTPUTF8: any change would break the DKIM signature for nothing.
+            // The body is already ASCII, so at most an address needs SMTPUTF8. Converting it would break the
+            // DKIM signature needlessly.
             if octets.is_ascii() {
                 return Ok(octets);
             }

@@ -1,4 +1,4 @@
-//! Finds out which mail hosts must prove by TLSA records that they are the right ones (DANE, RFC 7672).
+//! Finds out which mail hosts must be authenticated by their TLSA records (DANE, RFC 7672).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::dns::{LookupError, Resolver, RouteError, ValidatedAnswer};
 use crate::limits;
 use crate::smtp::codec::MailDomain;
 
-/// Rules for single hosts, which replace that of the destination.
+/// Rules for single hosts, which replace the rule of the destination.
 pub(super) type HostRules = HashMap<String, Arc<RouteRule>>;
 
 /// What the records of a host ask for.
 enum TlsaAnswer {
-    /// Nothing: the host has none, or its zone is not signed.
+    /// No requirement: the host has no TLSA records, or its zone is not signed.
     None,
     /// TLS with one of these certificates.
     Records(Vec<TLSA>),
@@ -57,8 +57,8 @@ impl DaneRoutes {
         Self { resolver, validation: Mutex::default() }
     }
 
-    /// Returns whether the name servers validate answers. If not, they are asked again after some time. Once they did, an
-    /// attacker cannot switch the checks off.
+    /// Returns whether the name servers validate DNSSEC. If they do not, they are asked again after some
+    /// time. A positive result is kept permanently, so that an attacker cannot switch the checks off later.
     pub(super) async fn is_active(&self) -> bool {
         let mut known = self.validation.lock().await;
         match &*known {
@@ -81,8 +81,9 @@ impl DaneRoutes {
         validates
     }
 
-    /// Returns the rules for the hosts with TLSA records. Removes hosts if the lookup of these fails: an
-    /// attacker may suppress them. Only for routes with opportunistic TLS, and for domains with signed MX records.
+    /// Returns the rules for the hosts with TLSA records. Removes a host from the route if its TLSA lookup
+    /// fails, because an attacker may be suppressing the records. Applies only to routes with opportunistic
+    /// TLS, and to domains with signed MX records.
     pub(super) async fn apply(
         &self,
         destination: &Destination,
@@ -103,7 +104,8 @@ impl DaneRoutes {
         let lookups = found.hosts.into_iter().map(async |host| {
             let rule = match signed.contains(&host.name) {
                 true => self.rule_for(&host, domain, rule).await,
-                // The route is from a forged answer, or from one that is no longer true.
+                // The signed MX records do not list this host, so the route comes from a forged or outdated
+                // answer.
                 false => Err(LookupError { name: host.name.clone() }),
             };
             (host, rule)
@@ -129,8 +131,8 @@ impl DaneRoutes {
         }
     }
 
-    /// Returns the mail hosts of a domain if DNSSEC signs their names. A cached answer that lacks hosts of the route is
-    /// replaced: the domain may have got new ones.
+    /// Returns the mail hosts of a domain if DNSSEC signs their names. If the cached answer lacks a host of
+    /// the route, looks the records up again, because the domain may have added hosts.
     async fn signed_hosts(
         &self,
         domain: &DomainName,
@@ -144,7 +146,7 @@ impl DaneRoutes {
         Ok(answer.is_secure.then(|| read(&answer)))
     }
 
-    /// Returns whether the mail hosts of a domain are certain, because DNSSEC signs their names.
+    /// Returns whether the names of a domain's mail hosts are authenticated by DNSSEC.
     pub(super) async fn has_signed_hosts(&self, domain: &DomainName) -> Result<bool, RouteError> {
         if !self.is_active().await {
             return Ok(false);
@@ -168,7 +170,7 @@ impl DaneRoutes {
         let usable: Vec<TLSA> = records.into_iter().filter(is_usable).collect();
         let failed = |_| LookupError { name: host.name.clone() };
         let (tls, requirement) = match usable.is_empty() {
-            // TLS is required all the same, but nothing says with which certificate (RFC 7672 §2.2.3).
+            // No record is usable. TLS is still required, but any certificate is accepted (RFC 7672 §2.2.3).
             true => (tls::opportunistic().map_err(failed)?, TlsRequirement::DaneUnverified),
             false => {
                 let verifier = DaneVerifier::new(usable, names.into_iter().flatten().collect());
@@ -178,7 +180,7 @@ impl DaneRoutes {
         Ok(Some(Arc::new(rule.with_dane(tls, requirement))))
     }
 
-    /// Returns the name with the records that count, and these records.
+    /// Returns the host's TLSA base domain and the TLSA records found there.
     async fn records(&self, host: &RouteHost) -> Result<(String, TlsaAnswer), LookupError> {
         // Servers of unsigned zones may fail on queries for TLSA, so the addresses are looked up first (§2.2.2).
         let kind = match host.addresses.iter().any(|address| address.is_ipv4()) {

@@ -17,7 +17,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 pub(super) struct DaneVerifier {
     provider: Arc<CryptoProvider>,
     records: Vec<TLSA>,
-    /// Names of which the certificate must have one, if a record names its issuer.
+    /// If a record matches an issuer (DANE-TA), the certificate must contain one of these names.
     names: Vec<ServerName<'static>>,
 }
 
@@ -27,7 +27,8 @@ impl DaneVerifier {
         Self { provider: crate::net::crypto_provider(), records, names }
     }
 
-    /// Verifies the chain up to an issuer that a record names, the certificate's name and its dates.
+    /// Verifies the chain up to the issuer that a record matches. Also checks the certificate's name and
+    /// validity period.
     fn verify_issuer(
         &self,
         record: &TLSA,
@@ -37,7 +38,8 @@ impl DaneVerifier {
     ) -> bool {
         let mut roots = RootCertStore::empty();
         if record.selector == Selector::Full && record.matching == Matching::Raw {
-            // The server need not send it.
+            // The record contains the issuer's whole certificate, so the server need not send that
+            // certificate.
             roots.add_parsable_certificates([CertificateDer::from(record.cert_data.clone())]);
         }
         let named = intermediates.iter().filter(|certificate| matches(record, certificate));
@@ -84,7 +86,7 @@ impl ServerCertVerifier for DaneVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let is_valid = |record: &TLSA| match record.cert_usage {
-            // Neither names nor dates count (RFC 7672 §3.1.1).
+            // Names and validity period are not checked (RFC 7672 §3.1.1).
             CertUsage::DaneEe => matches(record, end_entity),
             _ => self.verify_issuer(record, end_entity, intermediates, now),
         };
@@ -177,7 +179,7 @@ mod tests {
                 let own = record(CertUsage::DaneEe, selector, matching, &mx);
                 assert!(accepts(&own, &mx, &[]) && !accepts(&own, &other, &[]), "{own:?}");
                 let issuer = record(CertUsage::DaneTa, selector, matching, &authority);
-                // The name counts, unlike with a record of the certificate itself.
+                // With DANE-TA the name is checked, unlike with DANE-EE.
                 assert!(accepts(&issuer, &mx, &chain) && !accepts(&issuer, &other, &chain), "{issuer:?}");
                 let is_whole = selector == Selector::Full && matching == Matching::Raw;
                 assert_eq!(accepts(&issuer, &mx, &[]), is_whole, "{issuer:?}");

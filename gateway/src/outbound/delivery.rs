@@ -48,7 +48,8 @@ impl From<RouteError> for RecipientFailure {
 }
 
 /// Returns whether the server has reached its limit of recipients per transaction: 452 or 552 with status
-/// x.5.z or none. Others of these replies, such as a full mailbox, concern the recipient.
+/// x.5.z or without a status. With another status, such as that of a full mailbox, these codes concern the
+/// recipient.
 fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     let reply = match outcome {
         RecipientReply::Refused(reply) if reply.code == 452 => reply,
@@ -58,7 +59,7 @@ fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     reply.enhanced.is_none_or(|code| code.1 == 5)
 }
 
-/// Returns whether the reply asks for a login, or for another one (RFC 4954 §6).
+/// Returns whether the reply asks for a login, or for a different login (RFC 4954 §6).
 fn requires_login(reply: &PeerReply) -> bool {
     matches!(reply.code, 530 | 534 | 535 | 538)
 }
@@ -118,7 +119,7 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Sets the rules of single hosts, and the policy that reports are about.
+    /// Sets the rules of single hosts, and the MTA-STS policy in testing mode that TLS reports refer to.
     pub(super) fn with_policies(self, host_rules: HostRules, tested_policy: Option<TestedPolicy>) -> Self {
         Self { host_rules, tested_policy, ..self }
     }
@@ -203,7 +204,8 @@ impl<'r> DestinationAttempt<'r> {
         sent.unwrap_or_else(|broken| self.connection_failed(&broken, address, &label))
     }
 
-    /// Counts a connection for the report to the domain. Those for reports do not count (RFC 8460 §3).
+    /// Counts a connection for the TLS report to the domain. Connections that deliver reports are not counted
+    /// (RFC 8460 §3).
     fn observe(&self, host: &str, connected: &Result<ClientConnection, ConnectionError>) {
         if let Some(observer) = self.servers.observer.get()
             && let Destination::Domain(MailDomain::Name(domain)) = &self.job.destination
@@ -265,7 +267,8 @@ impl<'r> DestinationAttempt<'r> {
         Ok(if self.results.pending().next().is_none() { Next::Stop } else { Next::Address })
     }
 
-    /// Returns whether the mail of a domain that relays it would come back. MX records are checked before.
+    /// Returns whether the mailbox server of a relay domain is this server itself, so that the mail would
+    /// loop. Loops through MX records are detected earlier.
     fn is_this_server(&self, session: &ClientConnection) -> bool {
         matches!(self.job.destination, Destination::MailboxServer { .. })
             && session.server_name().eq_ignore_ascii_case(&self.servers.connector.helo_name)
@@ -312,8 +315,8 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Returns whether the server rejects mail for lack of TLS (RFC 3207 §4). An earlier handshake with it
-    /// failed, but the next one may work.
+    /// Returns whether the server rejects mail for lack of TLS (RFC 3207 §4). This happens if TLS was not
+    /// used because an earlier handshake failed. The next handshake may work.
     fn requires_tls(&self, outcome: &RecipientReply, session: &ClientConnection) -> bool {
         let is_told = matches!(outcome, RecipientReply::Refused(reply) if reply.code == 530);
         is_told

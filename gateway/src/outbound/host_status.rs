@@ -1,5 +1,5 @@
-//! What recent deliveries found out about other servers: failures, slow replies, failed TLS. All of it is
-//! bounded and may be lost: a node without it only tries more hosts.
+//! What recent deliveries found out about other servers: failures, slow replies, failed TLS. This state is
+//! limited in size and kept only in memory. A node that has lost it merely tries more hosts.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -63,7 +63,8 @@ impl HostStatus {
         }
     }
 
-    /// Returns whether the address is in backoff after a failure. Failures before `retry_requested` do not count.
+    /// Returns whether the address is in backoff after a failure. Failures before `retry_requested` are
+    /// ignored.
     pub(super) fn is_down(
         &self,
         address: SocketAddr,
@@ -177,7 +178,7 @@ mod tests {
         hosts.record_failure(address, start);
         assert!(hosts.is_down(address, second(2), None));
         assert!(!hosts.is_down(address, second(2), Some(second(1))));
-        // Of many messages that are retried together, one finds out that the host is still down.
+        // When many messages are retried together, one of them finds that the host is still down.
         hosts.record_failure(address, second(3));
         assert!(hosts.is_down(address, second(4), Some(second(1))));
     }

@@ -11,8 +11,9 @@ use super::sts_route::TestedPolicy;
 use crate::reports::{AppliedTlsPolicy, ObservedConnection};
 use crate::smtp::client::ClientError;
 
-/// Returns what to report about an attempt to connect. `None` if it failed before TLS, or if the configuration decides about
-/// TLS, not the other side. `tested` is the domain's MTA-STS policy if it is in testing mode.
+/// Returns what to report about an attempt to connect. Returns `None` if the attempt failed before TLS, or if
+/// TLS is determined by the configuration or the sender and not by the receiving domain. `tested` is the
+/// domain's MTA-STS policy if it is in testing mode.
 pub(super) fn observe(
     rule: &RouteRule,
     tested: Option<&TestedPolicy>,
@@ -32,7 +33,7 @@ pub(super) fn observe(
             let checked = tested.map_or(Ok(()), |tested| tested.check(host, session.certificates()));
             checked.err().map(|error| result_type(&error))
         }
-        // An earlier handshake has failed.
+        // The server offers STARTTLS, but it was not used because an earlier handshake failed.
         Ok(session) if session.extensions().starttls => Some("validation-failure"),
         Ok(_) | Err(ConnectionError::Dialogue(ClientError::NoTls)) => Some("starttls-not-supported"),
         Err(ConnectionError::Tls(error)) => Some(handshake_result(error)),

@@ -1,5 +1,5 @@
-//! Sends less mail to providers that ask for it, and slowly more again while they accept it. A provider is known by the
-//! name of its mail hosts, since many domains share them.
+//! Sends less mail to providers that ask for it, and slowly raises the rate again while they accept mail. A
+//! provider is identified by the names of its mail hosts, since many domains share these hosts.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -14,10 +14,11 @@ use super::reply_rules::{ReplyRule, Request, request_in};
 use crate::limits;
 use crate::smtp::codec::PeerReply;
 
-/// Providers that have asked for less mail. May be lost: a node without it only asks again.
+/// Providers that have asked for less mail. This state is kept only in memory: a node that has lost it learns
+/// it again from the next refusal.
 pub(super) struct Providers {
     limited: Mutex<HashMap<String, Provider>>,
-    /// Deliveries that may run in parallel to others.
+    /// Parallel deliveries that are allowed to a provider that is not limited.
     connections: usize,
     rules: Vec<ReplyRule>,
 }
@@ -26,28 +27,28 @@ struct Provider {
     /// Deliveries that may run in parallel.
     allowed: usize,
     running: usize,
-    /// Those of them that are bulk mail.
+    /// How many of the running deliveries are bulk mail.
     running_bulk: usize,
-    /// Accepted messages since `allowed` has changed.
+    /// Messages accepted since `allowed` last changed.
     accepted: usize,
     paused_until: Instant,
     next_pause: Backoff,
-    /// Spreads the messages that have to wait.
+    /// Spreads the retries of messages that have to wait.
     pace: Pace,
-    /// The same for bulk mail, so that other mail does not return behind it.
+    /// Spreads the retries of bulk mail separately, so that other mail is not scheduled behind it.
     bulk_pace: Pace,
-    /// The reply that asked for it.
+    /// The reply in which the provider asked for less mail.
     reply: String,
 }
 
 /// What a delivery waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Urgency {
-    /// For the end of a pause, and for a free connection.
+    /// Waits for the end of a pause, and for a free connection.
     Bulk,
-    /// The same, but it gets one further connection if bulk mail uses all of them.
+    /// Waits like `Bulk`, but gets one extra connection if bulk mail uses all allowed connections.
     Personal,
-    /// For nothing: an administrator has asked for the retry.
+    /// Does not wait, because an administrator has asked for the retry.
     Requested,
 }
 
@@ -56,7 +57,7 @@ pub(super) enum Urgency {
 pub(super) struct Limited {
     /// Time until the next attempt.
     pub(super) retry_after: Duration,
-    /// Why, for the sender.
+    /// The reason, for reports to the sender.
     pub(super) reason: String,
 }
 
@@ -99,7 +100,7 @@ impl Providers {
         Self { limited: Mutex::default(), connections, rules }
     }
 
-    /// Returns the permit to deliver to a provider, by one of its hosts.
+    /// Returns a permit to deliver to the provider that `host` belongs to.
     pub(super) fn permit(&self, host: &str, urgency: Urgency) -> Result<ProviderPermit<'_>, Limited> {
         let (now, name) = (Instant::now(), provider_of(host).to_ascii_lowercase());
         let mut limited = self.limited.lock();
@@ -123,7 +124,7 @@ impl Providers {
 }
 
 impl ProviderPermit<'_> {
-    /// Returns what a refusal asks for, and limits the provider's mail if it does.
+    /// Returns what a refusal asks for. If it asks for less mail, limits the deliveries to the provider.
     pub(super) fn refused(&self, reply: &PeerReply) -> Option<Request> {
         let request = request_in(reply, &self.providers.rules)?;
         let pause = match request {

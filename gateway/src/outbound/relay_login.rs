@@ -54,7 +54,7 @@ impl RelayLogin {
         *self.failed.lock() = None;
     }
 
-    /// Starts a backoff, and logs the reason once for each.
+    /// Starts a backoff. The reason is logged once per backoff.
     pub(super) fn record_failure(&self, password: Option<Secret<String>>, reason: &str) {
         let now = Instant::now();
         let mut failed = self.failed.lock();

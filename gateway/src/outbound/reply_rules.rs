@@ -1,5 +1,5 @@
-//! What replies of receivers ask for. Codes alone do not say it: some refuse for good and mean "later", and large ones want
-//! less mail from an address that sends too fast.
+//! Interprets the replies of receivers. The reply code alone is not enough: some receivers send a permanent
+//! code when they mean "try later", and large receivers use their replies to ask a fast sender for less mail.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::smtp::codec::PeerReply;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplyRule {
-    /// Part of the reply, codes included. Case does not count.
+    /// Part of the reply, codes included. Case is ignored.
     pub text: String,
     /// What to do.
     pub action: ReplyAction,
@@ -20,7 +20,8 @@ pub struct ReplyRule {
     pub pause_seconds: Option<u64>,
 }
 
-/// What to do after a reply. Each also decides whether the message is tried again, whatever the code says.
+/// What to do after a reply. The action also decides whether the message is retried, regardless of the reply
+/// code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReplyAction {
@@ -43,7 +44,7 @@ pub(super) enum Request {
     Pause(Duration),
 }
 
-/// Texts of large receivers, from their documentation: Gmail, Outlook.com, Yahoo, 163 and QQ, and of Postfix.
+/// Reply texts of Gmail, Outlook.com, Yahoo, 163, QQ and Postfix, taken from their documentation.
 const KNOWN: [(&str, Request); 13] = [
     (" 4.7.28 ", Request::Slow),
     (" 4.7.650 ", Request::Slow),
@@ -60,7 +61,8 @@ const KNOWN: [(&str, Request); 13] = [
     ("too much mail from", Request::Slow),
 ];
 
-/// Returns what a reply asks for; `None` if its code says it all. The first of the `own` rules that matches decides.
+/// Returns what a reply asks for; `None` if no rule matches, so that only its code matters. The first
+/// matching rule in `own` takes precedence.
 pub(super) fn request_in(reply: &PeerReply, own: &[ReplyRule]) -> Option<Request> {
     let text = reply.to_string().to_lowercase();
     let own =

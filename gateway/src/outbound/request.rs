@@ -23,7 +23,8 @@ pub struct DeliveryRequest {
     pub content: Content,
     /// Called before the final dot: returns whether this node still has the claim.
     pub claim_check: Arc<ClaimCheck>,
-    /// When an administrator asked for this attempt. Hosts that failed before are tried all the same.
+    /// When an administrator asked for this attempt. Hosts that failed before that time are tried even if
+    /// they are in backoff.
     pub retry_requested: Option<Instant>,
     /// Whether the message is known to be bulk mail, which waits for other mail.
     pub is_bulk: bool,

@@ -1,5 +1,5 @@
-//! Routes for messages whose sender requires TLS (REQUIRETLS, RFC 8689 §4.2.1): only hosts whose names are certain, and
-//! that prove them by a valid certificate.
+//! Routes for messages that are sent with REQUIRETLS (RFC 8689 §4.2.1). They go only to hosts with a name
+//! from an authenticated source, and with a valid certificate for that name.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(super) struct RequiredTls {
     rules: Mutex<HashMap<usize, Arc<RouteRule>>>,
 }
 
-/// What the policies of a recipient's domain lead to.
+/// The route that results from the policies of a recipient's domain.
 pub(super) struct PolicyRoute {
     /// For hosts without a rule of their own.
     pub(super) rule: Arc<RouteRule>,
@@ -27,7 +27,7 @@ pub(super) struct PolicyRoute {
 }
 
 impl RequiredTls {
-    /// Returns the route for such a message. `configured` is the rule of the configuration.
+    /// Returns the route for a message with REQUIRETLS. `configured` is the rule from the configuration.
     pub(super) async fn apply(
         &self,
         destination: &Destination,
@@ -40,7 +40,7 @@ impl RequiredTls {
         }
         match self.rule(destination, configured, dane).await {
             Ok(rule) => {
-                // TLSA records that cannot be used leave the usual check of the certificate.
+                // A host with only unusable TLSA records gets the ordinary certificate check instead.
                 followed.host_rules.retain(|_, rule| rule.required_by == Some(TlsRequirement::Dane));
                 PolicyRoute { rule, ..followed }
             }

@@ -22,7 +22,7 @@ pub enum Destination {
     Relay(usize),
     /// The server that has the mailboxes of a domain of this system. MX records are not used.
     MailboxServer {
-        /// The domain, by which the settings for TLS and source addresses are found.
+        /// The domain, which selects the settings for TLS and source addresses.
         domain: DomainName,
         /// Name or address of the server.
         host: String,
@@ -104,7 +104,8 @@ impl Router {
         let all = |target| MailHosts { targets: vec![target], is_complete: true };
         let (MailHosts { targets, is_complete }, port) = match (&rule.config.relay, destination) {
             (_, Destination::MailboxServer { host, port, .. }) => {
-                // Whatever a server answers on connecting, it may be corrected.
+                // Mark the route as incomplete, so that a 5xx greeting stays a temporary failure: an operator
+                // may still correct the server.
                 let hosts = MailHosts { is_complete: false, ..all(self.resolver.host(host).await?) };
                 (hosts, *port)
             }

@@ -20,11 +20,12 @@ pub struct RouteConfig {
     pub tls: TlsPolicy,
     /// PEM file with CA certificates that are trusted in addition to the system's.
     pub authority: Option<PathBuf>,
-    /// Addresses to connect from. Unless empty, a family without an address here is not used.
+    /// Addresses to connect from. If the list is not empty, only the address families that occur in it are
+    /// used.
     pub source_addresses: Vec<SourceAddress>,
     /// Name in EHLO for source addresses without one of their own; `None`: that of this server.
     pub helo_name: Option<DomainName>,
-    /// Which of a host's addresses to try first. Those of both families alternate.
+    /// Which address family of a host to try first. After that, IPv4 and IPv6 addresses alternate.
     pub first_family: AddressFamily,
 }
 
@@ -105,14 +106,14 @@ pub enum AddressFamily {
 }
 
 impl AddressFamily {
-    /// Returns the family of an address. IPv6 addresses that contain an IPv4 address count as that.
+    /// Returns the family of an address. IPv4-mapped IPv6 addresses count as IPv4.
     pub fn of(address: IpAddr) -> Self {
         if address.to_canonical().is_ipv4() { Self::Ipv4 } else { Self::Ipv6 }
     }
 }
 
 impl DomainPattern {
-    /// Returns how exactly the pattern names the domain; `None` if it does not match.
+    /// Returns how specific the pattern is for the domain; `None` if it does not match.
     pub(super) fn specificity(&self, domain: &MailDomain) -> Option<usize> {
         let name = match domain {
             MailDomain::Name(name) => name.as_str(),
@@ -132,7 +133,7 @@ impl DomainPattern {
 impl FromStr for DomainPattern {
     type Err = String;
 
-    /// Parses `*`, `example.org`, `.example.org` and `*.example.org`, which means the same.
+    /// Parses `*`, `example.org` and `.example.org`. `*.example.org` means the same as `.example.org`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parse = |name: &str| {
             let form = "write a domain as \"example.org\", its subdomains as \".example.org\", or all others as \"*\"";

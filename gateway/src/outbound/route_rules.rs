@@ -23,7 +23,7 @@ pub(super) struct RouteRule {
     pub(super) tls: Option<Arc<rustls::ClientConfig>>,
     /// `None` if the route has no relay host, or one without a login.
     pub(super) login: Option<RelayLogin>,
-    /// Set if the destination requires TLS, not the configuration.
+    /// Set if the requirement for TLS does not come from the configuration.
     pub(super) required_by: Option<TlsRequirement>,
 }
 
@@ -34,14 +34,14 @@ pub(super) enum TlsRequirement {
     MtaSts,
     /// TLSA records of the host.
     Dane,
-    /// TLSA records of the host, of which none can be used to verify it.
+    /// The host has TLSA records, but none of them is usable for verifying it.
     DaneUnverified,
     /// The sender of the message, by REQUIRETLS.
     Sender,
 }
 
 impl TlsRequirement {
-    /// Returns what a connection has shown, for the message trace.
+    /// Returns how a connection under this requirement was verified, for the message trace.
     pub(super) fn summary(self) -> &'static str {
         match self {
             Self::MtaSts => "certificate verified as MTA-STS requires",
@@ -52,7 +52,7 @@ impl TlsRequirement {
     }
 }
 
-/// Added to the id of a rule for the one that requires TLS in its place.
+/// Added to the id of a rule to get the id of its variant that requires TLS.
 const REQUIRED_TLS_IDS: usize = 1 << 32;
 
 impl RouteRule {
@@ -76,7 +76,7 @@ impl RouteRule {
         self.requiring(tls, 2 * REQUIRED_TLS_IDS, requirement)
     }
 
-    /// Returns the rule for messages whose sender requires TLS. Fails if a CA certificate cannot be read.
+    /// Returns the rule for messages with REQUIRETLS. Fails if a CA certificate cannot be read.
     pub(super) fn for_sender(&self) -> Result<Self, TlsError> {
         let tls = match self.config.tls {
             TlsPolicy::Implicit => TlsPolicy::Implicit,
@@ -92,8 +92,9 @@ impl RouteRule {
         Self { id: self.id + ids, config, tls: Some(tls), login: None, required_by: Some(requirement) }
     }
 
-    /// Returns the addresses to connect from, in the order to try them; none leaves it to the system. A sender always
-    /// begins with the same one, since greylisting expects the retry from the address of the first attempt.
+    /// Returns the addresses to connect from, in the order to try them. If there are none, the operating
+    /// system chooses. A sender always begins with the same address, since greylisting expects the retry from
+    /// the address of the first attempt.
     pub(super) fn sources_for(
         &self,
         address: SocketAddr,
@@ -119,8 +120,8 @@ impl RouteRule {
         interleave(first, second)
     }
 
-    /// Returns whether 5xx replies to the connection itself are an error of the configuration: mail must wait
-    /// until it is corrected.
+    /// Returns whether a 5xx reply to the connection itself indicates a configuration error. Mail must then
+    /// wait until the configuration is corrected.
     pub(super) fn is_configured_host(&self) -> bool {
         self.config.relay.is_some() || (self.config.tls.verifies_hosts() && self.required_by.is_none())
     }
@@ -148,13 +149,14 @@ impl RouteRules {
         Ok(Self(rules?.into()))
     }
 
-    /// Returns the route with the most exact pattern for the domain; the first of equal ones.
+    /// Returns the route with the most specific pattern for the domain. If several are equally specific,
+    /// returns the first.
     pub(super) fn for_domain(&self, domain: &MailDomain) -> &Arc<RouteRule> {
         let best = self.0.iter().rev().max_by_key(|rule| rule.config.domains.specificity(domain));
         best.expect("the last route matches every domain")
     }
 
-    /// Returns the route with the most exact pattern for the domain among those without a relay host.
+    /// Returns the route with the most specific pattern for the domain among those without a relay host.
     pub(super) fn without_relay_host(&self, domain: &DomainName) -> &Arc<RouteRule> {
         let domain = MailDomain::Name(domain.clone());
         let rules = self.0.iter().rev().filter(|rule| rule.config.relay.is_none());

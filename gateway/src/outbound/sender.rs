@@ -168,12 +168,12 @@ impl Outbound {
                 return DeliveryResult::Busy { retry_after, reason: Some(reason) };
             }
         };
-        // Reports about failures of TLS must arrive despite them (RFC 8460 §3), and mail whose sender says so (RFC 8689
-        // §4.2.2).
+        // Ignore the domain's TLS policies for reports, which must arrive even if TLS fails (RFC 8460 §3),
+        // and for mail with `TLS-Required: No` (RFC 8689 §4.2.2).
         if reports::is_report_sender(&job.request.sender) || job.request.sender_tls == SenderTls::Optional {
             return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), job).run(route).await;
         }
-        // What a host's TLSA records say takes precedence over a policy (RFC 8461 §2).
+        // A host's TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
         let (host_rules, route) = match inner.dane.get() {
             Some(dane) => dane.apply(&job.destination, rule, route).await,
             None => (HostRules::new(), route),

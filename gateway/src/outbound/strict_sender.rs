@@ -11,8 +11,8 @@ use super::tls;
 use crate::limits::STRICT_SENDER_TIMEOUT;
 use crate::net::{TlsError, VerifiedTls};
 
-/// Sends nothing but its greeting. Verifies the certificate after the handshake: after a failed one, Sterna would stop
-/// offering STARTTLS to this address, which other senders may share.
+/// A test client that sends no mail. It verifies the certificate only after the handshake, because after a
+/// failed handshake Sterna would stop offering STARTTLS to this address, which other senders may share.
 pub struct StrictSender {
     rule: RouteRule,
     verifier: VerifiedTls,
@@ -38,8 +38,8 @@ impl StrictSender {
         })
     }
 
-    /// Connects, switches to TLS and verifies that the certificate is valid for `host`. Returns why mail would not be
-    /// sent.
+    /// Connects, switches to TLS and verifies that the certificate is valid for `host`. The error says why a
+    /// strict sender would not deliver mail.
     pub async fn connect(&self, host: &str, address: SocketAddr) -> Result<(), String> {
         let Self { rule, verifier, helo_name } = self;
         let options = ConnectOptions {

@@ -16,7 +16,8 @@ use crate::mta_sts::{Mode, Policy, StsPolicies};
 use crate::net::VerifiedTls;
 use crate::smtp::codec::MailDomain;
 
-/// Applies policies. Only for routes with opportunistic TLS: others state themselves what they require.
+/// Applies MTA-STS policies, but only to routes with opportunistic TLS. Other routes configure their own TLS
+/// requirements.
 pub(super) struct StsRoutes {
     policies: StsPolicies,
     /// Rules that require TLS, by the id of the rule that they replace.
@@ -31,14 +32,16 @@ pub(super) struct StsRoute {
     pub(super) tested: Option<TestedPolicy>,
 }
 
-/// A policy in testing mode. Mail leaves as without it, but reports say whether it could be enforced (RFC 8461 §5).
+/// A policy in testing mode. Mail is delivered as if there were no policy, but TLS reports say whether the
+/// policy could have been enforced (RFC 8461 §5).
 pub(super) struct TestedPolicy {
     policy: Arc<Policy>,
     tls: VerifiedTls,
 }
 
 impl TestedPolicy {
-    /// Checks a mail host and its certificates. A host that the policy lacks counts as one with a wrong name.
+    /// Checks a mail host and its certificates. A host that the policy does not list is treated as a name
+    /// mismatch.
     pub(super) fn check(&self, host: &str, certificates: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         match self.policy.allows(host) {
             true => self.tls.check(certificates, host),
@@ -92,7 +95,7 @@ impl StsRoutes {
     }
 }
 
-/// Returns the route with the hosts that the policy has.
+/// Returns the route, reduced to the hosts that the policy lists.
 fn allowed(route: &MailRoute, policy: &Policy, domain: &str) -> Result<MailRoute, RouteError> {
     let hosts: Vec<_> = route.hosts.iter().filter(|host| policy.allows(&host.name)).cloned().collect();
     match hosts.is_empty() {

@@ -50,7 +50,7 @@ async fn server(address: SocketAddr, answers: Answers) -> Seen {
     server_with(address, move || answers.clone()).await
 }
 
-/// Starts a server whose connections reply as `answers` says when they begin.
+/// Starts a server that calls `answers` at the start of each connection to get that connection's replies.
 async fn server_with(address: SocketAddr, answers: impl Fn() -> Answers + Send + 'static) -> Seen {
     let listener = TcpListener::bind(address).await.expect("a free port");
     let seen = Seen::default();
@@ -622,7 +622,7 @@ async fn routes_connect_from_their_source_address() {
         helo_name: Some("mail2.us.test".parse().expect("a name")),
         ..relay(domains, 0, port)
     };
-    // 192.0.2.1 is no address of any machine.
+    // No machine has the address 192.0.2.1.
     let routes = vec![route("x.test", "127.0.1.9"), route("y.test", "192.0.2.1"), route("z.test", "::1")];
     let records = ["x A 127.0.1.2", "x AAAA ::1", "y A 127.0.1.2", "z A 127.0.1.2"];
     let (outbound, _zone) = with_routes(port, &records, routes).await;
@@ -681,7 +681,8 @@ async fn personal_mail_overtakes_waiting_bulk_mail() {
         futures::future::join_all(jobs.iter().map(|job| outbound.deliver(job))).await;
         let recipients: Vec<String> =
             seen.lock().iter().filter(|line| line.starts_with("RCPT")).cloned().collect();
-        // It follows the bulk message that is next, and the messages of a sender before that sender counts as bulk.
+        // The personal message waits only for the next bulk message, and for the messages that were sent
+        // before their sender counted as bulk.
         let before = if is_marked { 1 } else { crate::limits::BULK_SENDER_DELIVERIES + 1 };
         assert_eq!(recipients.iter().position(|line| line.contains("friend@")), Some(before));
         assert_eq!(recipients.len(), count + 1);

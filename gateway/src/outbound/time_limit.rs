@@ -1,5 +1,5 @@
-//! Limits the time of a delivery. Slow ones, which take longer than nearly all others, use at most half of the
-//! connections, so that slow servers cannot delay mail to others.
+//! Limits the time of a delivery. Slow deliveries, which take longer than nearly all others, may use at most
+//! half of the connections, so that slow servers cannot delay mail to others.
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ pub(super) struct SlowDeliveries {
 }
 
 impl SlowDeliveries {
-    /// Allows half of `connections` to be slow, which a delivery is after `slow_after`.
+    /// Allows slow deliveries to use half of `connections`. A delivery counts as slow after `slow_after`.
     pub(super) fn new(connections: usize, slow_after: Duration) -> Self {
         Self { permits: Semaphore::new((connections / 2).max(1)), slow_after }
     }
 
-    /// Starts the time of a delivery of this many octets.
+    /// Starts the time limit for a delivery of this many octets.
     pub(super) fn start(&self, octets: u64) -> TimeLimit<'_> {
         let transfer = Duration::from_secs(octets / limits::OUTBOUND_RATE_OCTETS_PER_SECOND);
         let now = Instant::now();
@@ -38,7 +38,7 @@ impl SlowDeliveries {
     }
 }
 
-/// The time of one delivery.
+/// The time limit of one delivery.
 pub(super) struct TimeLimit<'s> {
     all: &'s SlowDeliveries,
     slow_from: Instant,

@@ -41,7 +41,8 @@ pub fn verified(authority: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError>
     Ok(trusting(authority)?.config().clone())
 }
 
-/// Returns the same configuration with the means to check certificates of other connections.
+/// Returns the same configuration as `verified`, together with a verifier for the certificates of other
+/// connections.
 pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     let mut roots = RootCertStore::empty();
     let system = rustls_native_certs::load_native_certs();
@@ -59,7 +60,7 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
         }
     }
     if roots.is_empty() {
-        // The server must start: it can receive mail, and send that of other routes.
+        // Only warn, because the server can still receive mail and deliver mail on other routes.
         tracing::warn!(errors = ?system.errors, "no CA certificates found, mail to relay hosts waits: install the package ca-certificates");
     }
     Ok(VerifiedTls::trusting(roots)?)
@@ -69,8 +70,9 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
 #[derive(Debug)]
 struct AnyCertificate {
     provider: Arc<CryptoProvider>,
-    // Off for opportunistic TLS: rustls cannot read certificates of X.509 version 1 or with RSA keys below 2,048
-    // bits, and without TLS the mail would leave in plaintext.
+    // Whether the handshake signature is verified. It is off for opportunistic TLS, because rustls cannot
+    // read certificates of X.509 version 1 or with RSA keys below 2,048 bits. The handshake would fail, and
+    // the mail would be sent in plaintext.
     checks_signature: bool,
 }
 

@@ -1,8 +1,9 @@
 //! One delivery attempt for one queue entry: delivers to its recipients, saves their state, queues DSNs, and
 //! ends the claim.
 //!
-//! After a crash at any point the entry is tried again. Local copies are stored once, by their operation id;
-//! of the remote groups only those in flight can be sent twice.
+//! After a crash at any point the entry is tried again. Operation ids ensure that local copies are stored
+//! only once. A group of remote recipients can get the message twice only if its delivery was in flight at
+//! the crash.
 
 use bytes::Bytes;
 use sterna_storage::bodies::{BodyReader, Owner};
@@ -24,8 +25,8 @@ use crate::trace::{Trace, steps};
 use crate::{limits, metrics};
 
 impl Worker {
-    /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost. `slot` is
-    /// the entry's place among those that this node works on.
+    /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.
+    /// `slot` is the entry's permit under the limit on entries that this node processes at once.
     pub(super) async fn attempt(&self, claim: Claim, slot: OwnedSemaphorePermit) {
         let id = claim.entry.id;
         spans::record_message(id);
@@ -37,7 +38,8 @@ impl Worker {
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let due = recipients_to_try(&envelope, self.inner.parts.queue.now());
         let servers = self.mailbox_servers(id, &envelope).await;
-        // Senders elsewhere got their 250 from this system, which knew the recipient.
+        // This system accepted mail from outside for a recipient on a mailbox server. If that delivery fails,
+        // the mail is put on hold and the sender gets no DSN.
         envelope.was_held |= servers.has_any() && envelope.origin.account.is_none();
         let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
         let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
@@ -69,7 +71,8 @@ impl Worker {
         self.end_attempt(&claim, envelope, &servers).await;
     }
 
-    /// Returns when an administrator made the entry due, earlier than any of its recipients.
+    /// Returns the time at which an administrator asked for a retry, if any. Such a request is recognized by
+    /// the entry being due earlier than all of its pending recipients.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -136,7 +139,8 @@ impl Worker {
         LoadedMessage::new(octets, Some(entry), Some(memory)).await
     }
 
-    /// Opens the message of an entry. One without a body is damaged: `NotFound` would mean that its recipient is.
+    /// Opens the message of an entry. A missing body is reported as `Corrupt`, because callers would take
+    /// `NotFound` to mean that the recipient does not exist.
     pub(super) async fn open_message(&self, body: BodyId) -> Result<BodyReader> {
         let opened = self.inner.parts.bodies.open_body(body).await;
         opened.map_err(|error| match error {
@@ -145,8 +149,8 @@ impl Worker {
         })
     }
 
-    /// Reserves memory for a message that is read whole. One that exceeds the largest possible reservation,
-    /// as it was accepted under other settings, gets the largest.
+    /// Reserves memory for a message that is read whole. A message that was accepted under other settings may
+    /// exceed the largest possible reservation; it then gets that largest reservation.
     pub(super) async fn reserve_memory(&self, octets: u64) -> Result<Reservation> {
         let budget = &self.inner.parts.budget;
         let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
@@ -222,7 +226,7 @@ impl Worker {
             Ok(()) => true,
             Err(Error::NotFound(_)) => false,
             Err(error) => {
-                // The end of the attempt writes the same state.
+                // Continue, because the same state is written again at the end of the attempt.
                 tracing::warn!(id = %claim.entry.id, %error, "cannot save delivery state of queue entry");
                 true
             }
@@ -237,7 +241,8 @@ impl Worker {
         let due = bounce::due_reports(&envelope, &self.inner.schedule, age);
         let mut reported = envelope.clone();
         bounce::mark_reported(&mut reported, &due);
-        // Creating the report can take long. A node that takes over meanwhile must not send the message again.
+        // Save the state first, because creating the report can take long, and a node that takes over
+        // meanwhile must not send the message again.
         let is_relayed = |one: &Recipient| matches!(one.state, RecipientState::Relayed { .. });
         if !due.is_empty()
             && envelope.recipients.iter().any(is_relayed)
@@ -281,7 +286,8 @@ impl Worker {
         let pending = envelope.recipients.iter().filter(|one| !one.is_final());
         let next = pending.map(|one| {
             let expiry = self.schedule_for(&envelope.sender, one, servers).expiry(claim.entry.created);
-            // While the directory does not answer, nothing expires.
+            // While the directory does not answer, the recipient's schedule is uncertain, so expiry is
+            // ignored.
             if servers.is_complete() { one.next_attempt.min(expiry) } else { one.next_attempt }
         });
         next.min()

@@ -22,7 +22,7 @@ use crate::message::dsn::{self, Action, Composed, Report, Returned};
 use crate::smtp::codec::parameter::{BodyKind, DsnReturn, Notify};
 use crate::trace::steps;
 
-/// Reason in reports to other systems about an address that sends its mail on.
+/// The reason that a DSN to another system gives if delivery failed at the target of a forwarding address.
 const FORWARD_FAILED: &str = "the address sends its mail on, and that failed";
 
 /// Returns the recipients that need a DSN, by position, with the action to report. `age` is that of the
@@ -132,8 +132,8 @@ impl Worker {
     }
 
     /// Returns the DKIM-Signature fields of a report. Its author is an address of this server's host name, so
-    /// the closest domain above that name signs: DMARC accepts it (RFC 7489 §3.1.1). Empty if that domain is
-    /// not served here.
+    /// the report is signed by the closest domain above that name, which DMARC accepts as aligned
+    /// (RFC 7489 §3.1.1). Empty if that domain is not served here.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();
@@ -192,7 +192,8 @@ fn compose(
         .iter()
         .filter_map(|(at, action)| {
             let recipient = envelope.recipients.get(*at)?;
-            // Other systems learn only of the address that they wrote to, once.
+            // A DSN to another system names only the address that the sender wrote to, and names it only
+            // once.
             let is_from_outside = envelope.origin.account.is_none();
             let hidden_by = envelope.forwarded_by(*at).filter(|_| is_from_outside);
             let address = hidden_by.unwrap_or(&recipient.address).to_string();
@@ -205,7 +206,7 @@ fn compose(
         .map(|(address, recipient, action, is_hidden)| {
             let reported = dsn_recipient(address, recipient, *action, expiry);
             match is_hidden {
-                // The other server's reply may contain the address.
+                // Omit the other server's reply, because it may reveal the forwarding target.
                 true => dsn::ReportedRecipient { remote_host: None, text: FORWARD_FAILED, ..reported },
                 false => reported,
             }

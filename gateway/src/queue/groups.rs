@@ -1,5 +1,6 @@
-//! Sends messages on to the members of groups: in queue entries of a few dozen members, which share the body. Each
-//! entry is added together with the progress of the original one, so that no member is left out or served twice.
+//! Distributes messages to the members of groups. The members are split into batches, each with a queue entry
+//! of its own; the entries share the body. Each entry is committed together with the progress of the original
+//! entry, so that no member is left out or gets the message twice.
 
 use std::collections::HashSet;
 
@@ -36,7 +37,7 @@ struct Mailing<'a> {
     message: Bytes,
     /// Its new body, if it differs from the original.
     staged: Option<StagedBody>,
-    /// For a mailing list.
+    /// Set if the group is a mailing list.
     list: Option<ListSender>,
     _memory: Reservation,
 }
@@ -49,7 +50,7 @@ struct ListSender {
     secret: Secret<Vec<u8>>,
 }
 
-/// A queue entry for some members, and what their scripts have left to do.
+/// A queue entry for some members, and the follow-ups of their scripts.
 struct MemberEntry {
     entry: Entry,
     envelope: Envelope,
@@ -116,7 +117,8 @@ impl Worker {
         let position = u32::try_from(at).map_err(|_| Error::TooLarge("recipients".into()))?;
         let mut after = state.progress.into_iter().find(|(of, _)| *of == position).map(|(_, after)| after);
         let mailing = self.mailing(claim, envelope, group).await?;
-        // Other servers would take this one for the source of junk: only the owners see it.
+        // Junk goes only to the list's owners. If it were distributed, other servers would take this server
+        // for its source.
         let is_for_owners = group.is_list && envelope.is_junk(group.domain);
         let mut count = 0;
         while after.as_deref() != Some(ALL_MEMBERS) {
@@ -187,8 +189,9 @@ impl Worker {
         Ok(Mailing { group, message, staged, list, _memory: memory })
     }
 
-    /// Resolves members to recipients, each once, with the member that led there. Leaves out those to whom the message
-    /// goes anyway, except for mailing lists: their copies have other header fields.
+    /// Resolves members to distinct recipients, and returns each recipient with the member that resolved to
+    /// it. Leaves out recipients that the envelope already contains, except for mailing lists, because a
+    /// list's copies have different header fields.
     async fn recipients(
         &self,
         envelope: &Envelope,
@@ -301,16 +304,16 @@ impl Worker {
     }
 }
 
-/// Returns what the result of the checks means for members at other systems.
+/// Returns how forwarding to members at other systems is restricted by the result of the checks.
 fn restriction(envelope: &Envelope, group: &AddressGroup) -> Option<Restriction> {
     match envelope.is_junk(group.domain) {
         true => Some(Restriction::Junk),
-        // A mailing list changes From instead.
+        // A mailing list needs no restriction, because it rewrites From.
         false => (envelope.fails_dmarc_elsewhere && !group.is_list).then_some(Restriction::FailsDmarc),
     }
 }
 
-/// Returns what two recipients that get the same copy have in common.
+/// Returns a key that is equal for recipients that get the same copy.
 fn identity(recipient: &Recipient) -> String {
     match recipient.target {
         DeliveryTarget::Local { account, .. } => account.0.to_string(),
@@ -348,7 +351,7 @@ fn member_envelope(
         let forwards = if forward.recipients.is_empty() { Vec::new() } else { vec![forward] };
         return Envelope { recipients, forwards, groups: Some(groups), ..envelope };
     };
-    // Its owners need no reports about delays.
+    // The list's owners need no reports about delays.
     let notify = Some(Notify { success: false, failure: true, delay: false });
     recipients.iter_mut().for_each(|recipient| recipient.notify = notify);
     let copies = members.iter().map(|member| list.copy(group, member, unsubscribe_url)).collect();
@@ -364,7 +367,7 @@ fn member_envelope(
 }
 
 impl ListSender {
-    /// Returns what the copy for one member has of its own.
+    /// Returns the parts of a copy that are specific to one member: return path and List-Unsubscribe.
     fn copy(&self, group: &AddressGroup, member: &Address, unsubscribe_url: Option<&str>) -> ListCopy {
         let token = MemberToken::new(&self.secret, group, member);
         let header = match unsubscribe_url {

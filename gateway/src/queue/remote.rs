@@ -102,7 +102,8 @@ impl Worker {
             }
             requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
         }
-        // Deliveries may take long, and read the body piece by piece.
+        // Release the slot and the loaded message: deliveries may take long, and they read the body piece by
+        // piece.
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)
@@ -158,7 +159,8 @@ impl Worker {
         groups
     }
 
-    /// Returns the message, and what is signed for each member of a mailing list.
+    /// Returns the message. For a mailing list, also returns the message in memory, so that it can be signed
+    /// for each member.
     async fn content(&self, entry: &Entry, envelope: &Envelope) -> Result<(Content, Option<ListMessage>)> {
         let reader = self.open_message(entry.body).await?;
         let list_message = match envelope.list_copy(0) {
@@ -173,8 +175,8 @@ impl Worker {
         Ok((Content::stored(head, reader, budget), list_message))
     }
 
-    /// Adds what the copy of a member has of its own, and a signature of the list's domain that covers it (RFC 8058
-    /// §4).
+    /// Adds the fields that are specific to a member, and a signature of the list's domain that covers them
+    /// (RFC 8058 §4).
     async fn with_copy(
         &self,
         request: DeliveryRequest,
@@ -203,7 +205,7 @@ impl Worker {
                 original: recipient.original.clone(),
             }
         };
-        // By this field the address recognizes the message if it returns.
+        // This field lets the forwarding address detect a loop if the message comes back.
         let content = match &group.forwarded_by {
             Some(address) => content.with_field(&format!("Delivered-To: {address}\r\n")),
             None => content,

@@ -13,9 +13,9 @@ use crate::outbound::{DeliveryResult, RecipientResult};
 const ROUTING_LOOP: &str = "5.4.6";
 
 impl Worker {
-    /// Resolves the remote ones among the due recipients again and replaces those that are now local. Returns
-    /// the recipients to try, and whether every answer came from a current directory replica: not while this
-    /// node is cut off.
+    /// Resolves the due remote recipients again, and replaces those that are now local. Returns the
+    /// recipients to try, and whether every answer came from a current directory replica. The replica is not
+    /// current while this node is cut off.
     pub(super) async fn reresolve_local(
         &self,
         id: QueueId,
@@ -37,7 +37,7 @@ impl Worker {
                     all_current &= is_current;
                     positions.push(index);
                 }
-                // Its mailbox is on another server, which knows best whether it exists.
+                // The recipient's mailbox is on another server, so that server decides whether it exists.
                 Ok(Resolution::Unknown) if servers.destination(recipient).is_some() => positions.push(index),
                 Ok(Resolution::Deliver { accounts, forwards, .. })
                     if accounts.is_empty() && forwards.iter().eq([&address]) =>
@@ -62,7 +62,8 @@ impl Worker {
     }
 }
 
-/// Temporary, since the accounts of a new domain may follow a moment later.
+/// Returns the failure for an unknown recipient. It is temporary, since the accounts of a new domain may be
+/// created a moment after the domain.
 fn no_such_user() -> RecipientFailure {
     let (status, text) = ("4.1.1".to_owned(), storage_reply::NO_SUCH_USER.text().to_owned());
     RecipientFailure { is_temporary: true, status, text, host: None }
@@ -101,8 +102,8 @@ fn replace_recipient(
     positions
 }
 
-/// Makes "the mail hosts are this server" a temporary failure: this node may only not know yet that the
-/// domain is local.
+/// Turns the failure "the mail hosts are this server" into a temporary one, because the domain may have
+/// become local without this node knowing it yet.
 pub(super) fn loop_as_temporary(delivery: DeliveryResult) -> DeliveryResult {
     let doubt = |outcome: RecipientResult| match outcome {
         RecipientResult::Refused(refusal) if refusal.status == ROUTING_LOOP && refusal.host.is_none() => {

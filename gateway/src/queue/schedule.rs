@@ -32,8 +32,9 @@ impl Default for RetrySchedule {
 }
 
 impl RetrySchedule {
-    /// Returns the schedule for mail that waits for the server with its recipients' mailboxes. Nobody else has
-    /// the mail, so it waits longer than other mail, and arrives soon after the server is back.
+    /// Returns the schedule for mail that waits for the server with its recipients' mailboxes. This server
+    /// has the only copy, so the mail is retried for longer than other mail. The backoff is short, so that
+    /// the mail arrives soon after the server is back.
     pub fn for_mailbox_servers(&self) -> Self {
         Self {
             first_backoff: self.first_backoff.min(limits::MAILBOX_SERVER_MAX_BACKOFF),
@@ -43,15 +44,16 @@ impl RetrySchedule {
         }
     }
 
-    /// Returns the schedule for reports to other domains: the next one comes a day later, and many of their addresses are
-    /// dead.
+    /// Returns the schedule for reports to other domains. They expire early, because the next report follows
+    /// a day later and many report addresses are dead.
     pub fn for_reports(&self) -> Self {
         Self { give_up_after: self.give_up_after.min(limits::REPORT_LIFETIME), ..self.clone() }
     }
 
     /// Returns the time of the next attempt after `attempts` failures, the last one at `now`. `jitter`, from
     /// 0 to 1, makes the backoff up to 20 % longer, so that messages that failed together are not all retried
-    /// at once. It is never shorter than configured: a server with greylisting would refuse the retry.
+    /// at once. The backoff is never shorter than configured, because a server with greylisting would refuse
+    /// the retry.
     pub fn next_attempt(&self, now: Timestamp, attempts: u32, jitter: f64) -> Timestamp {
         let backoff = Backoff::new(self.first_backoff, self.max_backoff).after(attempts.saturating_sub(1));
         now.plus(backoff.longest_delay().mul_f64(1.0 + 0.2 * jitter.clamp(0.0, 1.0)))

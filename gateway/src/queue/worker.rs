@@ -26,7 +26,7 @@ use crate::scripts::MailFilter;
 #[derive(Debug, Clone, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkerConfig {
-    /// Maximum number of entries processed at once, without those in delivery to other servers.
+    /// Maximum number of entries processed at once, not counting those in delivery to other servers.
     pub entries: usize,
     /// Backoff after the first failure, in seconds; doubles up to `retry_longest_s`.
     pub retry_first_s: u64,
@@ -83,7 +83,8 @@ pub struct WorkerParts {
     pub budget: MemoryBudget,
     /// Runs the scripts of the members of groups.
     pub filter: MailFilter,
-    /// Beginning of the links by which members leave mailing lists; `None`: they write to the owners.
+    /// Base URL of the links by which members leave mailing lists. If it is `None`, members write to the
+    /// list's owners instead.
     pub unsubscribe_url: Option<String>,
 }
 
@@ -130,8 +131,8 @@ impl Worker {
         }
     }
 
-    /// Begins the entries that this node has just accepted and claimed. At shutdown it accepts no further ones, and
-    /// begins the rest.
+    /// Starts attempts for the entries that this node has just accepted and claimed. At shutdown it takes no
+    /// further entries, but still starts those that are already waiting.
     async fn take_new(self, mut handed: Receiver<Claim>, permits: Arc<Semaphore>, drain: Drain) {
         loop {
             let claim = tokio::select! {

@@ -1,4 +1,4 @@
-//! The address for reports, and from which this system sends its own.
+//! The address at which this system receives reports, and from which it sends its own.
 
 use crate::smtp::codec::ReversePath;
 

@@ -16,7 +16,7 @@ pub(super) fn files(message: &[u8]) -> Vec<Vec<u8>> {
     let leaves = summary.structure.parts().iter().filter(|part| matches!(part.kind, Kind::Leaf | Kind::Text));
     let octets = leaves.filter_map(|part| {
         let encoded = message.get(part.body.start as usize..part.body.end as usize)?;
-        // In base64 it has four octets for three, and line ends.
+        // Base64 needs four octets for every three, plus line ends, so the encoded size may be 50% larger.
         let decoded =
             (encoded.len() <= REPORT_OCTETS * 3 / 2).then(|| decode_part(&part.encoding, encoded))??;
         is_candidate(&decoded).then_some(decoded)
@@ -28,13 +28,13 @@ fn is_candidate(octets: &[u8]) -> bool {
     octets.starts_with(b"\x1f\x8b") || octets.starts_with(b"PK\x03\x04") || is_text(octets)
 }
 
-/// Returns whether it begins like XML or JSON.
+/// Returns whether the octets begin like XML or JSON.
 fn is_text(octets: &[u8]) -> bool {
     let text = octets.strip_prefix(b"\xef\xbb\xbf").unwrap_or(octets).trim_ascii_start();
     text.starts_with(b"<") || text.starts_with(b"{")
 }
 
-/// Uncompresses a file. An archive has one report, as its first file.
+/// Decompresses a file. In an archive, only the first file is read as a report.
 fn unpack(octets: Vec<u8>) -> Option<Vec<u8>> {
     let unpacked = if octets.starts_with(b"\x1f\x8b") {
         read_limited(GzDecoder::new(&octets[..]))

@@ -1,9 +1,9 @@
 //! Reports about domains: how mail in their name was judged (DMARC, RFC 9990), and whether their mail hosts could be reached by
 //! TLS (RFC 8460).
 //!
-//! Those of other mail systems arrive at an address that every domain has: `attachment` (the files in a message), `records`
-//! (what is stored), `parse`, `receive`, `summary` (what administrators see). Those of this one: `observer` (counts in
-//! memory), `compose`, `send`.
+//! Reports from other mail systems arrive at an address that every domain has: `attachment` (the files in a
+//! message), `records` (what is stored), `parse`, `receive`, `summary` (what administrators see). This
+//! system's own reports are made by `observer` (counts in memory), `compose` and `send`.
 
 mod address;
 mod attachment;

@@ -13,7 +13,8 @@ use sterna_storage::kv::record::Record;
 use super::records::Disposition;
 use crate::limits::OBSERVED_ROWS;
 
-/// Messages with the same source and results (RFC 9990 §3.1.1.7). Stored: fields only change with the record's version.
+/// Messages with the same source and results (RFC 9990 §3.1.1.7). This type is stored, so a change of its
+/// fields needs a new record version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ObservedMessage {
     /// The client's address.
@@ -22,7 +23,7 @@ pub struct ObservedMessage {
     pub author: String,
     /// The domain for which SPF was checked.
     pub sender: String,
-    /// Its result, as in `Authentication-Results`.
+    /// The SPF result, as in `Authentication-Results`.
     pub spf: String,
     /// Whether SPF confirms the author.
     pub spf_aligned: bool,
@@ -32,11 +33,12 @@ pub struct ObservedMessage {
     pub signatures: Vec<(String, String, String)>,
     /// What happened to the messages.
     pub disposition: Disposition,
-    /// Whether their domain asks for something else.
+    /// Whether the disposition differs from what the domain's DMARC policy asks for.
     pub is_overridden: bool,
 }
 
-/// Connections to a host with the same result (RFC 8460 §4). Stored: fields only change with the record's version.
+/// Connections to a host with the same result (RFC 8460 §4). This type is stored, so a change of its fields
+/// needs a new record version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ObservedConnection {
     /// What required TLS.
@@ -58,10 +60,10 @@ pub enum AppliedTlsPolicy {
     Dane,
 }
 
-/// Observations about one domain, with their numbers.
+/// Observations about one domain, with their counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Counted<T> {
-    /// Each observation once.
+    /// Each distinct observation with its count.
     pub(super) rows: Vec<(T, u64)>,
 }
 
@@ -85,11 +87,11 @@ struct Pending {
     connections: Mutex<Counts<ObservedConnection>>,
 }
 
-/// Numbers by domain and observation.
+/// Counts by domain and observation.
 #[derive(Debug)]
 struct Counts<T> {
     domains: HashMap<String, HashMap<T, u64>>,
-    /// Different observations of all domains.
+    /// Number of distinct observations across all domains.
     rows: usize,
 }
 
@@ -100,7 +102,7 @@ impl<T> Default for Counts<T> {
 }
 
 impl<T: Eq + Hash> Counts<T> {
-    /// Counts an observation. With too many different ones further new ones do not count.
+    /// Counts an observation. Once there are too many distinct observations, new ones are dropped.
     fn add(&mut self, domain: &str, observed: T) {
         if let Some(count) = self.domains.get_mut(domain).and_then(|rows| rows.get_mut(&observed)) {
             *count += 1;
@@ -117,7 +119,7 @@ impl<T: Eq + Hash> Counts<T> {
 }
 
 impl Observer {
-    /// Creates one that counts.
+    /// Creates an observer that counts, unlike the default one.
     pub fn new() -> Self {
         Self { pending: Some(Arc::default()) }
     }

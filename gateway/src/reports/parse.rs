@@ -13,9 +13,9 @@ use crate::limits::{REPORT_RECORDS, REPORT_ROWS, REPORT_TEXT_OCTETS};
 /// A parsed report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Report {
-    /// About messages, with the reporter's id.
+    /// A DMARC report, with the id that the reporter gave it.
     Dmarc(DmarcReport, String),
-    /// About connections, with the reporter's id.
+    /// A TLS report, with the id that the reporter gave it.
     Tls(TlsReport, String),
 }
 
@@ -28,7 +28,8 @@ pub fn parse(message: &[u8]) -> Option<Report> {
 }
 
 fn dmarc(text: &[u8]) -> Option<Report> {
-    // The parser has no limit, and records take more memory than text.
+    // Count the records first, because the parser has no limit and parsed records take more memory than their
+    // text.
     if memchr::memmem::find_iter(text, b"<record").take(REPORT_RECORDS + 1).count() > REPORT_RECORDS {
         return None;
     }
@@ -55,7 +56,7 @@ fn dmarc(text: &[u8]) -> Option<Report> {
     Some(Report::Dmarc(DmarcReport { reporter: short(&metadata.org_name), rows }, metadata.report_id))
 }
 
-/// The fields of a TLS report that count (RFC 8460 §4.4).
+/// The fields of a TLS report that are used here (RFC 8460 §4.4).
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct TlsFile {
@@ -156,7 +157,8 @@ mod tests {
         writer.finish().expect("in memory").into_inner()
     }
 
-    /// Returns a message with a text and this attachment, whose type is as useless as some reporters make it.
+    /// Returns a message with a text and this attachment. The attachment's media type is uninformative, as
+    /// with some real reporters.
     fn message(file: &[u8]) -> Vec<u8> {
         let encoded = base64::engine::general_purpose::STANDARD.encode(file);
         let lines: Vec<&str> =

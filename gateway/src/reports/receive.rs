@@ -28,7 +28,7 @@ impl From<sterna_storage::Error> for ReceiveError {
     }
 }
 
-/// Reads the report in a message and stores it for the domain to whose address it was sent.
+/// Reads the report in a message, and stores it for the domain that it was addressed to.
 pub async fn receive(database: &Database, domain: DomainId, message: Bytes) -> Result<(), ReceiveError> {
     let parsed = offload::run(message, parse).await.ok().flatten().ok_or(ReceiveError::NoReport)?;
     let (kind, reporter, id, content) = match &parsed {

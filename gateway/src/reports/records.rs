@@ -10,7 +10,7 @@ use sterna_storage::kv::record::Record;
 pub struct DmarcReport {
     /// The organization that sent it.
     pub reporter: String,
-    /// The largest ones, if there are too many.
+    /// The rows. If the report has too many, only those with the most messages are kept.
     pub rows: Vec<DmarcRow>,
 }
 

@@ -1,5 +1,5 @@
-//! Sends reports to other domains, once a day. All nodes store what they observe; the first that looks after midnight (UTC)
-//! reports it.
+//! Sends reports to other domains, once a day. All nodes store what they observe; the first node that checks
+//! after midnight (UTC) sends the reports.
 
 use std::sync::Arc;
 
@@ -33,9 +33,9 @@ pub struct ReportSender {
     pub database: Database,
     /// Finds the addresses that want reports.
     pub resolver: Resolver,
-    /// Has the domain that sends them.
+    /// Provides the domain that sends the reports.
     pub directory: Directory,
-    /// Queues them.
+    /// Queues the reports.
     pub deliverer: Deliverer,
 }
 
@@ -134,7 +134,8 @@ impl ReportSender {
         let (submitter, domain) = (author.name.as_str(), due.domain.as_str());
         let (from, contact) = (format!("{ADDRESS}@{submitter}"), format!("postmaster@{submitter}"));
         let context = ReportContext { submitter, contact: &contact, day: due.day, domain };
-        // First the lookups: they can be repeated, unlike the removal of the observations.
+        // Do the DNS lookups before taking the observations from the store. A failed lookup can be retried,
+        // but removed observations are gone.
         match kind {
             Observed::Messages => {
                 let target = report_target(&self.resolver, domain).await?;
@@ -207,7 +208,7 @@ impl ReportSender {
         };
         match mail.queue(&self.deliverer, &self.directory).await? {
             Some(id) => tracing::info!(%id, to = address, "report to another domain queued"),
-            // About a domain of this system, which has the address for reports of others.
+            // The report is addressed to the report address of a local domain, so it is stored directly.
             None if let Some(own) = own => {
                 if let Err(error) = receive(&self.database, own.id, message).await {
                     tracing::info!(?error, to = address, "report not stored");
@@ -287,7 +288,7 @@ mod tests {
                 failure: Some("certificate-expired".into()),
             };
             sender.observer.connection("far.example", observed);
-            // As two nodes do.
+            // Store after each observation, to simulate two nodes.
             sender.store_observations().await.expect("stored");
         }
         let drain = Drain::new();

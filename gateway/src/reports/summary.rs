@@ -13,7 +13,7 @@ use sterna_storage::types::DomainId;
 use super::records::{Disposition, DmarcReport, TlsReport};
 use crate::limits::{REPORT_REPORTERS, REPORT_SOURCES};
 
-/// What others found out about mail from one address.
+/// What other mail systems have reported about mail from one IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DmarcSource {
     /// The address.
@@ -41,7 +41,7 @@ impl DmarcSource {
     }
 }
 
-/// Connections of others to a mail host with one result.
+/// Connections from other systems to one mail host that had the same result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsResult {
     /// `success`, or a result type of RFC 8460 §4.3.
@@ -54,8 +54,8 @@ pub struct TlsResult {
     pub reporters: BTreeSet<String>,
 }
 
-/// Returns the sources in the reports of the last days, those with most messages first. `selects` says which domains
-/// count.
+/// Returns the sources in the reports of the last days, those with most messages first. `selects` chooses the
+/// domains to include.
 pub async fn dmarc_sources(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,
@@ -112,7 +112,7 @@ pub async fn tls_results(
     Ok(results)
 }
 
-/// Adds a name, unless there are many.
+/// Adds a reporter's name, unless the set is at its limit.
 fn add_reporter(reporters: &mut BTreeSet<String>, name: &str) {
     if reporters.len() < REPORT_REPORTERS && !reporters.contains(name) {
         reporters.insert(name.to_owned());

@@ -1,4 +1,4 @@
-//! The scripts that filter one recipient's mail, and their run: it looks up what they ask for.
+//! Runs the scripts that filter one recipient's mail, and looks up what they ask for.
 
 use std::sync::Arc;
 
@@ -20,11 +20,11 @@ pub(super) struct ActiveScripts {
     domain: Arc<DomainScripts>,
 }
 
-/// One of them.
+/// One active script.
 #[derive(Clone, Copy)]
 pub(super) struct ActiveScript<'s> {
     pub(super) script: &'s FilterScript,
-    /// Whether it is the domain's, not the account's own.
+    /// Whether the script belongs to the domain and not to the account.
     pub(super) is_of_domain: bool,
 }
 
@@ -43,7 +43,7 @@ impl ActiveScripts {
     }
 }
 
-/// A run of all scripts for one recipient. It may be repeated without those that have failed.
+/// A run of all scripts for one recipient. The run may be repeated without the scripts that have failed.
 pub(super) struct ScriptChain {
     scripts: Vec<std::result::Result<Script, ScriptError>>,
     answers: Answers,
@@ -57,7 +57,7 @@ impl ScriptChain {
         Self { scripts: parsed, answers: Answers::default(), questions: vec![0; scripts.len()] }
     }
 
-    /// Marks the script as failed that wanted an impossible action.
+    /// Marks the script that requested an impossible action as failed.
     pub(super) fn fail(&mut self, ran: &ChainOutcome, action: &Action, reason: String) {
         let error = ScriptError::new(1, reason);
         let wanted =
@@ -154,7 +154,7 @@ impl Lookups<'_> {
         let known = idempotency::load_result::<()>(&mut self.database.begin(), operation).await;
         match known {
             Ok(known) => Ok(known.is_some()),
-            // No reason to refuse mail: at worst a duplicate is filed.
+            // A failed lookup is no reason to refuse mail: at worst a duplicate is filed.
             Err(Error::Unavailable(reason)) => {
                 tracing::warn!(%reason, "cannot look up duplicates for a mail filter script");
                 Ok(false)

@@ -49,11 +49,11 @@ impl Received {
 }
 
 impl FollowUp {
-    /// Returns the tasks that a script has left.
+    /// Returns the follow-up tasks that result from a script's outcome.
     pub(super) fn of(received: &Received, arrival: &AcceptRequest, outcome: &Outcome) -> Vec<Self> {
         let (message, is_junk) = (&arrival.message, arrival.envelope.is_junk(received.account.domain));
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
-        // Junk gets no answer: its sender is forged, or would learn that the address is read.
+        // Junk gets no answer, because its sender is either forged or would learn that the address is in use.
         let answers = outcome.actions.iter().filter(|_| !is_junk).filter_map(|action| match action {
             Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(message))),
             Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(message))),

@@ -38,8 +38,8 @@ impl MailFilter {
         Self { directory, mail, deliverer, host }
     }
 
-    /// Runs the scripts of all local recipients, also of those that a script forwards to. Returns what is left
-    /// to do once the message is accepted.
+    /// Runs the scripts of all local recipients, including the recipients that a script forwards to. Returns
+    /// what is left to do once the message is accepted.
     ///
     /// # Errors
     ///
@@ -133,7 +133,7 @@ impl MailFilter {
         Ok(Some(decision))
     }
 
-    /// Adds what became of a script to log and trace.
+    /// Records a script's result in the log and in the message trace.
     fn record(&self, id: QueueId, account: &Account, script: ActiveScript<'_>, result: &ScriptResult) {
         let (name, of_domain, address) = (&script.script.name, script.is_of_domain, &account.address);
         let named = |step: &str| {
@@ -158,8 +158,9 @@ impl MailFilter {
         self.deliverer.trace().record(step.of(id));
     }
 
-    /// Refuses the message if all recipients reject it. Otherwise a sender that is confirmed gets a report; any
-    /// other may be forged, so the message goes to Junk.
+    /// Refuses the message if all recipients reject it. If only some reject it, a confirmed sender gets a
+    /// DSN. An unconfirmed sender may be forged, so in that case the message goes to the Junk folder of those
+    /// recipients.
     async fn reject(
         &self,
         envelope: &mut Envelope,
@@ -191,8 +192,8 @@ impl MailFilter {
         Ok(())
     }
 
-    /// Mail from other systems that goes on to remote recipients gets a return path in this installation's
-    /// domain: the next server checks SPF for it.
+    /// Gives mail from other systems a return path in this installation's domain if it is forwarded to remote
+    /// recipients. The next server checks SPF for that return path.
     async fn rewrite_return_path(&self, envelope: &mut Envelope) -> Result<()> {
         let is_forwarded = (0..envelope.recipients.len()).any(|at| envelope.forwarded_by(at).is_some());
         let Some(sender) = envelope.sender.as_ref().filter(|_| is_forwarded) else { return Ok(()) };
@@ -269,7 +270,8 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
     Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
 }
 
-/// Adds those that do not receive the message yet. They get it from the recipient at position `from`.
+/// Adds those of the `new` recipients that do not receive the message yet. The recipient at position `from`
+/// is the one that forwards it to them.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     let first = envelope.recipients.len();
     for recipient in new {

@@ -21,8 +21,9 @@ pub(super) const DAY_SECONDS: u64 = 24 * 60 * 60;
 const REPLY_SECONDS: u64 = 7 * DAY_SECONDS;
 
 impl MailFilter {
-    /// Carries out all tasks. A failed one is logged: the message itself is stored. Returns once the message
-    /// is remembered, since a duplicate may follow at once; the rest continues in the background.
+    /// Carries out all tasks. A failed task is only logged, since the message itself is already stored. Waits
+    /// until the message is remembered for `duplicate` tests, since a duplicate may follow at once. The other
+    /// tasks continue in the background.
     pub async fn follow_up(&self, tasks: Vec<FollowUp>) {
         let is_urgent = |one: &FollowUp| matches!(one.task, Task::Remember(..));
         let (urgent, other): (Vec<_>, Vec<_>) = tasks.into_iter().partition(is_urgent);
@@ -68,7 +69,8 @@ impl MailFilter {
         stored.await
     }
 
-    /// Sends an automatic reply, if a person wrote to this account and has not got the same reply lately.
+    /// Sends an automatic reply, if a person wrote to this account and has not received the same reply
+    /// recently.
     async fn reply(&self, received: &Received, reply: &Reply, original: &Original) -> Result<()> {
         let Some(sender) = &received.sender else { return Ok(()) };
         let account = &received.account;
@@ -140,7 +142,8 @@ impl MailFilter {
         Ok(received.account.address.clone())
     }
 
-    /// Sends a notification. None for a message that a program sent: notifications must not cause others.
+    /// Sends a notification, unless a program sent the message. This keeps notifications from causing further
+    /// notifications.
     async fn notify(&self, received: &Received, wanted: &Notification, original: &Original) -> Result<()> {
         let address = wanted.method.get(7..).unwrap_or_default().split('?').next().unwrap_or_default();
         let Ok(to) = address.replace("%40", "@").parse::<SmtpAddress>() else { return Ok(()) };
@@ -169,7 +172,7 @@ impl MailFilter {
         self.send(received, message.author, &to, message.compose()).await
     }
 
-    /// Tells the owner that a script has failed, once a day for each text of the script.
+    /// Tells the owner that a script has failed, at most once a day for each version of the script's text.
     async fn report_failure(&self, received: &Received, name: &str, text: &str, error: &str) -> Result<()> {
         let account = &received.account;
         let id = account.id.0.to_be_bytes();

@@ -1,5 +1,5 @@
 //! Decides whether a message is one that a person wrote to another (RFC 5230 §4.5 and §4.6, RFC 3834 §2):
-//! only that gets an automatic reply.
+//! only such a message gets an automatic reply.
 
 use sterna_storage::types::Address;
 

@@ -38,7 +38,8 @@ pub(super) struct Plan<'a> {
 }
 
 impl Plan<'_> {
-    /// Turns the actions into copies and further recipients. The inner error is an impossible action with the reason.
+    /// Turns the actions into copies and further recipients. The inner error contains an action that cannot
+    /// be carried out, and the reason.
     pub(super) async fn decide(
         &self,
         outcome: &Outcome,
@@ -106,8 +107,8 @@ impl Plan<'_> {
         }
     }
 
-    /// Adds the recipients of a redirect. One to an address of the account itself, or of a message that was
-    /// redirected before, keeps the message.
+    /// Adds the recipients of a redirect. If the target is an address of the account itself, or the account
+    /// has redirected this message before, the message is kept instead.
     async fn redirect(
         &self,
         address: &str,
@@ -126,7 +127,7 @@ impl Plan<'_> {
             Some(address) => self.directory.may_send_as(self.account.id, &address).await?,
             None => false,
         };
-        // Junk is never forwarded: other servers would take this one for its source.
+        // Junk is never forwarded, because other servers would take this server for its source.
         let is_junk = self.arrival.envelope.is_junk(self.account.domain);
         if is_junk {
             let targets = std::iter::once(target.to_string());

@@ -16,8 +16,8 @@ use crate::smtp::codec::SmtpAddress;
 const LEVELS: [(u64, u64); 2] = [(95, 7), (80, 30)];
 
 impl MailFilter {
-    /// Sends the owner of a mailbox a message if `used` octets are 80 or 95 % of its quota. Each at most once in some
-    /// days, on all nodes together.
+    /// Sends the owner of a mailbox a warning if `used` octets reach 80 or 95 % of the quota. Each level is
+    /// sent at most once in the number of days that `LEVELS` gives, across all nodes.
     pub async fn warn_of_quota(&self, account: &Arc<Account>, used: u64, quota: u64) -> Result<()> {
         let percent = used.saturating_mul(100) / quota.max(1);
         let Some((level, days)) = LEVELS.into_iter().find(|(level, _)| percent >= *level) else {

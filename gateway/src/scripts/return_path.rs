@@ -1,12 +1,12 @@
 //! Return paths of forwarded mail (SRS, the Sender Rewriting Scheme): the next server checks SPF for the
 //! forwarding domain. A report to such an address goes to the original sender.
 //!
-//! `SRS0=HASH=DAY=example.net=bob@forwarder.example` stands for `bob@example.net`. If that is such an address
-//! of another forwarder, `SRS1` names that forwarder and keeps the rest. Only addresses with a valid hash
-//! are accepted, for [`RETURN_PATH_DAYS`].
+//! `SRS0=HASH=DAY=example.net=bob@forwarder.example` stands for `bob@example.net`. If the sender is already
+//! an SRS address of another forwarder, an `SRS1` address names that forwarder and keeps the rest. Only
+//! addresses with a valid hash are accepted, and only for [`RETURN_PATH_DAYS`] days.
 //!
-//! Many servers refuse local parts over 64 octets. In place of a longer one there is `SRS2=TOKEN`, for which
-//! the sender is stored.
+//! Many servers refuse local parts over 64 octets. A longer local part is replaced by `SRS2=TOKEN`, and the
+//! sender is stored under that token.
 
 use sterna_storage::types::{DomainName, OperationId, Secret, Timestamp};
 
@@ -45,7 +45,7 @@ pub fn stored_sender(local_part: &str) -> Option<OperationId> {
     mark.eq_ignore_ascii_case("srs2").then(|| OperationId::derived(&[b"return path", token.as_bytes()]))
 }
 
-/// Returns whether a local part looks like such an address.
+/// Returns whether a local part looks like that of an SRS address.
 pub fn is_marked(local_part: &str) -> bool {
     local_part
         .get(..5)
@@ -59,7 +59,7 @@ impl ReturnPaths<'_> {
         let local = sender.local_part();
         let (mark, rest) = match local.get(..5).map(str::to_ascii_lowercase).as_deref() {
             Some("srs0=") => ("SRS1", format!("{host}={}", &local[4..])),
-            // The forwarder that made the first address stays named.
+            // The new address still names the forwarder that made the first SRS address.
             Some("srs1=") => ("SRS1", local[5..].split_once('=')?.1.to_owned()),
             _ => ("SRS0", format!("{}={host}={local}", day_text(self.day()))),
         };
@@ -92,7 +92,8 @@ impl ReturnPaths<'_> {
         self.now.as_secs().div_euclid(SECONDS_PER_DAY).rem_euclid(DAYS)
     }
 
-    /// Returns a keyed hash of five bits a letter. Case does not matter: some servers change it.
+    /// Returns a keyed hash with five bits per letter. It ignores case, because some servers change the case
+    /// of local parts.
     fn hash(&self, text: &str, letters: usize) -> String {
         let key = blake3::derive_key("sterna return path of forwarded mail", self.secret.expose());
         let hash = blake3::keyed_hash(&key, text.to_ascii_lowercase().as_bytes());

@@ -1,5 +1,5 @@
-//! The text of a message's PDF files and office documents. Only the index has it: reading a document takes too
-//! long for a direct search.
+//! The text of a message's PDF files and office documents. This text is only in the index, because reading a
+//! document takes too long for a direct search.
 
 use sterna_storage::Result;
 use tokio::time::Instant;
@@ -17,8 +17,9 @@ pub fn has_documents(summary: &[u8]) -> bool {
     Summary::decode(summary).is_ok_and(|summary| documents(&summary.structure).next().is_some())
 }
 
-/// Appends the text of the documents in its folded form, one per line. Stops when `out` has `most` octets: the
-/// text of a document may be incomplete, that of the message's other parts never is.
+/// Appends the text of the documents in its folded form, one per line. Stops when `out` has `most` octets. So
+/// the index may contain only a part of a document's text, whereas the text of the message's other parts is
+/// always complete.
 pub(super) async fn push_documents(
     message: MessageText<'_>,
     converter: &DocumentConverter,
@@ -33,7 +34,7 @@ pub(super) async fn push_documents(
         let Some(decoder) = Decoder::new(&part.encoding) else { continue };
         let added = u64::from(message.local_header_octets);
         let range = part.body.start + added..(part.body.end + added).min(message.reader.len());
-        // Encoded, it is longer by a third and its line ends.
+        // The encoded document is longer by a third, plus its line ends.
         if range.is_empty() || range.end - range.start > DOCUMENT_OCTETS * 3 / 2 {
             metrics::document_read(Conversion::Unreadable);
             continue;

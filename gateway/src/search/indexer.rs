@@ -1,6 +1,6 @@
-//! Writes the search index of mailboxes that have enough new messages. One node of a cluster does it at a time;
-//! two at once would only do the same work twice. Deliveries never wait for it: it pauses after each batch for as
-//! long as the batch took.
+//! Writes the search index of mailboxes that have enough new messages. One node of a cluster does it at a
+//! time; two at once would only do the same work twice. Deliveries never wait for the indexer. It pauses
+//! after each batch for as long as the batch took.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -120,8 +120,8 @@ impl Indexer {
         }
     }
 
-    /// Indexes a mailbox, and removes it from the list. After an error that concerns only this mailbox, it is
-    /// due again the next day.
+    /// Indexes a mailbox, and removes it from the list of due mailboxes. After an error that concerns only
+    /// this mailbox, the mailbox is due again the next day.
     async fn index(&self, due: &DueMailbox) -> Result<()> {
         match self.index_mailbox(due.mailbox, due.reason).await {
             Ok(uid_next) => self.store.indexing_finished(due, uid_next).await,
@@ -134,8 +134,8 @@ impl Indexer {
         }
     }
 
-    /// Brings a mailbox's index up to date. Returns the mailbox's UIDNEXT at the beginning. To remove the text
-    /// of expunged messages, all parts are read.
+    /// Brings a mailbox's index up to date. Returns the UIDNEXT that the mailbox had at the start. If
+    /// `reason` is `ExpungedText`, reads all parts to remove the text of expunged messages.
     pub async fn index_mailbox(&self, mailbox: MailboxKey, reason: IndexReason) -> Result<u32> {
         let uid_next = self.store.status(mailbox.account, mailbox.mailbox).await?.uid_next;
         for part in self.store.index_parts(mailbox).await? {
@@ -174,7 +174,7 @@ impl Indexer {
         Ok(false)
     }
 
-    /// Writes parts for UIDs that none covers.
+    /// Writes index parts for a range of UIDs that no part covers.
     async fn index_gap(&self, mailbox: MailboxKey, gap: RangeInclusive<Uid>) -> Result<()> {
         let (mut first, last) = (*gap.start(), *gap.end());
         let mut writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
@@ -254,7 +254,8 @@ impl Indexer {
         Ok(Some((header, body)))
     }
 
-    /// Rewrites a part that has had the text of expunged messages for too long, and removes a damaged one.
+    /// Rewrites an index part that has kept the text of expunged messages for too long. Removes the part if
+    /// it is damaged.
     async fn remove_expunged(&self, part: &IndexPart) -> Result<()> {
         match self.store.has_expired_text(part).await {
             Ok(true) => self.store.merge_index_parts(std::slice::from_ref(part)).await,

@@ -1,5 +1,5 @@
-//! Reads the searchable text of a stored message, piece by piece. The direct search and the index use this
-//! function alone, so that they find the same messages.
+//! Reads the searchable text of a stored message, piece by piece. The direct search and the index both use
+//! only this code, so that they find the same messages.
 
 use futures::StreamExt as _;
 use sterna_storage::Result;
@@ -30,8 +30,8 @@ pub struct MessageText<'m> {
 }
 
 impl MessageText<'_> {
-    /// Passes the text to `each` in its folded form, the header first, until that returns `false`. Line breaks
-    /// separate fields and parts; no match goes across them.
+    /// Passes the text to `each` in its folded form, the header first, until `each` returns `false`. Line
+    /// breaks separate fields and parts; no match goes across them.
     pub async fn read(
         &self,
         with_header: bool,
@@ -66,7 +66,7 @@ impl MessageText<'_> {
                     let Some(mut part) = PartText::new(&structure.parts()[region.part]) else { continue };
                     let mut pieces = self.reader.read(range);
                     while let Some(piece) = pieces.next().await {
-                        // A body in memory is a single piece.
+                        // A body in memory arrives as a single piece, so split it.
                         for piece in piece?.chunks(limits::SEARCH_PIECE_OCTETS) {
                             part.push(piece, &mut text);
                             pause_after(piece.len()).await;

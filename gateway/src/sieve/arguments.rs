@@ -24,7 +24,7 @@ impl<'n> Arguments<'n> {
         position.map(|position| self.rest.remove(position)).is_some()
     }
 
-    /// Removes the only one of several tags that exclude each other.
+    /// Removes whichever of these mutually exclusive tags is present. Fails if there are several.
     pub(super) fn one_tag<T: Copy>(&mut self, choices: &[(&str, T)]) -> Result<Option<T>, ScriptError> {
         let mut found = None;
         for (name, value) in choices {

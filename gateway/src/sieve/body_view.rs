@@ -4,10 +4,10 @@ use super::part_view::PartView;
 use crate::limits::SIEVE_BODY_OCTETS;
 use crate::message::header;
 
-/// The parts of a message without child parts.
+/// The leaf parts of a message.
 #[derive(Debug)]
 pub(super) struct BodyView {
-    /// Media type, such as `text/plain`, in lower case; text.
+    /// For each part, its media type in lower case, such as `text/plain`, and its text.
     parts: Vec<(String, String)>,
 }
 

@@ -44,8 +44,8 @@ pub struct Folder {
     pub id: String,
 }
 
-/// Something that a script needs to know and that is looked up only then. The caller adds the answer to
-/// [`Answers`] and runs the script again: without side effects it takes the same way.
+/// Something that a script needs to know and that is looked up only on demand. The caller adds the answer to
+/// [`Answers`] and runs the script again. Scripts have no side effects, so the new run takes the same path.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Question {
     /// The text of an included script.

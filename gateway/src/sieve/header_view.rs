@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use super::outcome::HeaderEdit;
 use crate::message::{encoded_word, header};
 
-/// A field, or text between fields that is none.
+/// A field, or text between fields that is not a field.
 #[derive(Debug, Clone)]
 struct Entry<'m> {
-    /// Empty for text that is no field.
+    /// Empty for text that is not a field.
     name: Cow<'m, [u8]>,
     value: Cow<'m, [u8]>,
     raw: Cow<'m, [u8]>,

@@ -94,7 +94,7 @@ impl<'s> Lexer<'s> {
         }
     }
 
-    /// Consumes the rest of the line with its end, and returns it without.
+    /// Consumes the rest of the line including the line ending, and returns the text without the line ending.
     fn line_end(&mut self) -> &'s str {
         let end = self.rest.find('\n').map_or(self.rest.len(), |end| end + 1);
         let line = self.advance(end);

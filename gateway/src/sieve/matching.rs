@@ -84,7 +84,8 @@ impl Comparator {
     }
 }
 
-/// Compares the digits at the start of each string. Without any, the value is infinity (RFC 4790 §9.1.1).
+/// Compares the digits at the start of each string. A string that does not start with a digit counts as
+/// infinity (RFC 4790 §9.1.1).
 fn compare_numbers(left: &str, right: &str) -> Ordering {
     let digits = |text: &str| {
         let end = text.bytes().position(|octet| !octet.is_ascii_digit()).unwrap_or(text.len());
@@ -149,7 +150,8 @@ pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> O
     };
     // The start and end in `text` of each wildcard so far.
     let mut found: Vec<(usize, usize)> = Vec::new();
-    // After a mismatch the last `*` takes one character more: its element, and the number of wildcards then.
+    // The last `*` so far: its index in `elements` and its index in `found`. After a mismatch, that `*` takes
+    // one more character.
     let mut last_star: Option<(usize, usize)> = None;
     let (mut at, mut element) = (0, 0);
     loop {

@@ -7,7 +7,7 @@ use super::facts::DuplicateKey;
 pub struct Outcome {
     /// In the order in which the script asked for them.
     pub actions: Vec<Action>,
-    /// Changes of the header. Each action counts how many of them precede it.
+    /// Changes of the header. Each action records how many of them were made before it.
     pub edits: Vec<HeaderEdit>,
     /// Messages to remember for later `duplicate` tests, and for how many seconds.
     pub remember: Vec<(DuplicateKey, u64)>,
@@ -39,7 +39,7 @@ pub enum Action {
 /// A copy to store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filing {
-    /// Where.
+    /// The folder that gets the copy.
     pub destination: Destination,
     /// IMAP flags, as the script wrote them.
     pub flags: Vec<String>,
@@ -63,7 +63,7 @@ pub enum Destination {
 pub struct Reply {
     /// Equal for replies that count as the same.
     pub key: String,
-    /// For how long a sender gets no second one; `None` for the default.
+    /// Seconds for which a sender gets no second reply with this key; `None` for the default.
     pub seconds: Option<u64>,
     /// Subject, if the script sets one.
     pub subject: Option<String>,
@@ -97,7 +97,7 @@ pub struct Notification {
 pub enum HeaderEdit {
     /// Adds a field at the top or the end.
     Add {
-        /// At the end.
+        /// Whether the field is added at the end.
         last: bool,
         /// The field's name.
         name: String,

@@ -25,13 +25,14 @@ impl<'m> PartView<'m> {
         self.structure.subtree(part)
     }
 
-    /// Returns the header of a part: that of an attached message belongs to the part in `message/rfc822`.
+    /// Returns the header of a part. The header of an attached message belongs to the child of the
+    /// `message/rfc822` part.
     pub(super) fn header(&self, part: usize) -> &'m [u8] {
         let range = self.structure.parts().get(part).map_or(0..0, |part| part.header.clone());
         self.message.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
 
-    /// Returns the decoded text of a part; `None` if it contains no text, or in an unknown encoding.
+    /// Returns the decoded text of a part; `None` if it is not a text part, or if its encoding is unknown.
     pub(super) fn text(&self, part: usize, octets: usize) -> Option<String> {
         let part = self.structure.parts().get(part).filter(|part| part.kind == Kind::Text)?;
         decoded(part, self.message, octets)

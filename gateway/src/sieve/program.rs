@@ -57,7 +57,7 @@ pub(super) enum Command {
     },
     Vacation(Box<Vacation>),
     Notify(Box<Notify>),
-    /// Takes back notifications of old scripts: those with this importance, whose id matches.
+    /// `denotify` of old scripts: cancels the notifications that have this importance and a matching id.
     Denotify {
         importance: Option<u8>,
         matching: Option<Matching>,
@@ -72,7 +72,7 @@ pub(super) enum Command {
         name: Template,
         matching: Option<Matching>,
     },
-    /// Ends the script with an error of its author (RFC 5463 §5).
+    /// Ends the script with an error message that its author wrote (RFC 5463 §5).
     Error(Template),
 }
 
@@ -134,7 +134,7 @@ pub(super) struct Notify {
     pub(super) method: Template,
     /// Only in old scripts, for `denotify`.
     pub(super) id: Option<Template>,
-    /// Whether the message has the marks of old scripts, such as `$subject$`.
+    /// Whether the message may contain the placeholders of old scripts, such as `$subject$`.
     pub(super) has_marks: bool,
 }
 
@@ -173,11 +173,11 @@ pub(super) enum AddressPart {
 /// The header that a test reads (RFC 5703 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HeaderSource {
-    /// That of the message.
+    /// The header of the message.
     Message,
-    /// That of the current MIME part; outside of a loop, that of the message.
+    /// The header of the current MIME part; outside of a loop, the header of the message.
     Part,
-    /// Those of the current MIME part and all parts in it.
+    /// The headers of the current MIME part and of all parts in it.
     PartTree,
 }
 

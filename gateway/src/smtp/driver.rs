@@ -65,7 +65,8 @@ pub async fn serve<P: Policy>(service: ServerContext, connection: Connection, po
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, goodbye).await;
 }
 
-/// Returns the settings for a client. On port 25 it may continue without TLS after a failed handshake.
+/// Returns the session settings for a client. On port 25, STARTTLS is not offered to a client after a failed
+/// handshake, so that it can continue without TLS.
 fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
     let config = Arc::clone(&service.config);
     match config.role == Role::Mx && service.failed_handshakes.contains(client) {
@@ -74,8 +75,8 @@ fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
     }
 }
 
-/// Returns the reservation for the next message. A program that hands over mail by LMTP has no share: it sends that of
-/// many clients.
+/// Returns the reservation for the next message. The memory share per client does not apply to LMTP, because
+/// an LMTP client delivers the mail of many original clients.
 fn message_memory(service: &ServerContext, client: IpAddr) -> Reservation {
     match service.config.role {
         Role::Lmtp => service.budget.empty_reservation(),
@@ -181,7 +182,8 @@ impl<P: Policy> ServerConnection<P> {
         }
         if let Err(error) = self.connection.start_tls(tls, &mut self.input).await {
             tracing::debug!(peer = %self.peer.address, %error, "TLS handshake failed");
-            // After a timeout the network may be at fault, not TLS.
+            // A timeout is not recorded as a failed handshake, because the network may be at fault and not
+            // TLS.
             if error.kind() != std::io::ErrorKind::TimedOut {
                 self.service.failed_handshakes.record_failure(self.peer.address.ip());
             }

@@ -1,5 +1,5 @@
-//! Clients with a failed last TLS handshake on port 25. They are not offered STARTTLS for a while: some of them
-//! try it again each time, and would never deliver their mail.
+//! Clients on port 25 for which the last TLS handshake failed. They are not offered STARTTLS for a while,
+//! because some of them would try it on every connection and never deliver their mail.
 
 use std::net::IpAddr;
 use std::sync::Arc;

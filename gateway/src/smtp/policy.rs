@@ -50,7 +50,8 @@ pub trait Policy: Send {
         candidate: &RcptCommand,
     ) -> impl Future<Output = Result<Self::RecipientData, Reply>> + Send;
 
-    /// Returns the octets that the recipients of an accepted RCPT add to a queue entry. An alias can lead to many.
+    /// Returns the octets that the recipients of an accepted RCPT add to a queue entry. An alias can expand
+    /// to many recipients.
     fn recipient_octets(&self, data: &Self::RecipientData) -> usize;
 
     /// Accepts or rejects a complete message. A positive reply transfers responsibility (RFC 5321 §6.1):

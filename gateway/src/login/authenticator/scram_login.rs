@@ -39,8 +39,9 @@ impl Authenticator {
         self.shared.scram_keys(address, &app_password::as_shown(password)?, &id).await
     }
 
-    /// Checks now whether SCRAM can be offered: only if it works for all passwords, since a client that fails with it
-    /// does not try another mechanism. `known` is an account without keys that the last check has found.
+    /// Checks now whether SCRAM can be offered. It is offered only if it works for all passwords, since a
+    /// client that fails with SCRAM does not try another mechanism. `known` is an account without keys that
+    /// the previous check found.
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
         let is_ready = match self.shared.external.is_empty() {
             true => self.shared.directory.has_all_scram_keys(known).await,
@@ -74,7 +75,8 @@ impl Authenticator {
         }
     }
 
-    /// Returns what follows a client's message. An unknown account gets a salt as any other one.
+    /// Processes a client's SCRAM message and returns the next step. An unknown account gets a salt, just as
+    /// an existing account does.
     pub(super) async fn scram(
         &self,
         request: &Request,
@@ -106,7 +108,7 @@ impl Authenticator {
         }
     }
 
-    /// Returns the account and the server's signature if the proof is that of one of its passwords.
+    /// Returns the account and the server's signature if the proof matches one of the account's passwords.
     async fn verify_proof(
         &self,
         proof: &ClientProof,
@@ -129,7 +131,7 @@ impl Authenticator {
                 return Ok((account.clone(), Credential::AppPassword(password.id), signature));
             }
         }
-        // The same wrong password gives another proof each time: each attempt counts.
+        // The same wrong password gives a different proof each time, so every attempt is counted.
         let whom = shared.whom(account.as_ref(), &proof.login).await?;
         let attempt = shared.attempt_keys(&whom, source, rand::random());
         if let Decision::Locked(retry_after) = shared.throttle.lock().begin(attempt, Instant::now()) {
@@ -142,7 +144,8 @@ impl Authenticator {
         let outcome = match (&verified, &account) {
             (Some(_), _) => Verification::Right,
             (None, Some(account)) if !has_keys(account) => {
-                // Its password was set as a hash a moment ago. The next connection does not offer SCRAM.
+                // The account has no SCRAM keys, because its password was set as a hash a moment ago. Stop
+                // offering SCRAM on new connections.
                 shared.offers_scram.store(false, Ordering::Relaxed);
                 Verification::Unchecked
             }
@@ -178,7 +181,8 @@ impl Shared {
         if verified.is_expired() { None } else { Some((verified, verify(&temporary.hash)?)) }
     }
 
-    /// Derives the keys of a password. `None` if the directory cannot encrypt them, or without a free thread.
+    /// Derives the keys of a password. Returns `None` if the directory cannot encrypt them, or if no hashing
+    /// thread is free.
     pub(super) async fn scram_keys(
         &self,
         address: &Address,
@@ -190,7 +194,8 @@ impl Shared {
         self.directory.seal_scram_keys(address, stored_hash, &verifier)
     }
 
-    /// Stores the keys of the password that has just logged in, if there are none. The login does not wait for it.
+    /// Stores the SCRAM keys of the password that was just verified, unless it already has keys. The login
+    /// does not wait for the write.
     pub(super) fn add_scram_keys(
         self: &Arc<Self>,
         account: &Account,

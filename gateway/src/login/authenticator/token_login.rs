@@ -45,8 +45,9 @@ impl Authenticator {
         }
     }
 
-    /// Returns the provider that the token names, or else the only one that can be asked about the login's tokens. A
-    /// token is never tried at several: each could use the tokens of the others.
+    /// Returns the provider that the token names as its issuer. If the token names none, returns the provider
+    /// with introspection that serves the login's domain, if there is exactly one. A token is never sent to
+    /// several providers, because each of them could then use the tokens of the others.
     async fn provider_of(
         &self,
         login: &str,

@@ -20,7 +20,8 @@ pub struct SqlConfig {
     pub login: String,
     /// File with its password, read for each new connection.
     pub password_file: Option<PathBuf>,
-    /// Returns the hash in its first column. `{address}`, `{local}` and `{domain}` become bound parameters.
+    /// SQL query that returns the hash in its first column. `{address}`, `{local}` and `{domain}` become
+    /// bound parameters.
     pub query: String,
 }
 

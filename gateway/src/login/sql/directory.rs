@@ -18,10 +18,10 @@ use crate::login::password_file;
 use crate::net::TlsError;
 use crate::outbound::tls;
 
-/// A connected [`SqlConfig`].
+/// An SQL database in use, created from an [`SqlConfig`].
 pub(in crate::login) struct SqlDirectory {
     config: SqlConfig,
-    /// The same settings in the forms of both libraries; `None` without TLS.
+    /// The TLS settings, once for the PostgreSQL library and once for the MySQL library; `None` without TLS.
     tls: Option<(Arc<ClientConfig>, SslOpts)>,
     /// One permit for each connection in use.
     permits: Semaphore,
@@ -60,7 +60,8 @@ impl SqlDirectory {
         if let Some(connection) = idle {
             match timeout(limits::SQL_TIMEOUT, self.query(connection, address)).await {
                 Ok(Ok(hash)) => return Ok(hash),
-                // Servers and firewalls close idle connections. The other ones have been idle for longer.
+                // Servers and firewalls close idle connections. The other pooled connections have been idle
+                // even longer than this one, so drop them too.
                 _ => self.idle.lock().clear(),
             }
         }

@@ -16,7 +16,7 @@ pub(super) struct MySql(Conn);
 /// Returns settings that trust the system's CAs and those of the PEM file `authority`.
 pub(super) fn tls_options(authority: Option<&Path>) -> SslOpts {
     let system = rustls_native_certs::load_native_certs().certs.into_iter();
-    // The library fails on a certificate that it cannot parse.
+    // Leave out certificates that cannot be parsed, because the library would fail on them.
     let system = system.filter(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
     let roots = system.map(|certificate| certificate.to_vec().into());
     let roots = roots.chain(authority.map(|path| path.to_owned().into()));
@@ -33,7 +33,7 @@ impl MySql {
         let options = OptsBuilder::default()
             .ip_or_hostname(&server.host)
             .tcp_port(server.port)
-            // Or the library would switch to the Unix socket that the server names.
+            // By default the library would switch to the Unix socket that the server names.
             .prefer_socket(false)
             .db_name(Some(&server.database))
             .user(Some(login))

@@ -92,7 +92,7 @@ async fn start_tls(
     TlsConnector::from(tls.clone()).connect(name, stream).await
 }
 
-/// Returns the error with its cause, which has the server's message.
+/// Returns the text of the error and of its cause, which contains the server's message.
 fn text(error: tokio_postgres::Error) -> String {
     error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }

@@ -1,10 +1,10 @@
-//! Finds the attachments with text that takes a converter.
+//! Finds the attachments that need a converter to extract their text.
 
 use super::header_text::push_names;
 use crate::message::structure::{Kind, Part, Structure};
 
-/// Types of documents with text for the search index, and the ends of their names: many programs send them as
-/// `application/octet-stream`.
+/// Media types of the documents that are indexed, with their file name extensions. The extension is checked
+/// too, because many programs send documents as `application/octet-stream`.
 const DOCUMENTS: [(&str, &str); 8] = [
     ("pdf", ".pdf"),
     ("rtf", ".rtf"),
@@ -16,7 +16,7 @@ const DOCUMENTS: [(&str, &str); 8] = [
     ("vnd.oasis.opendocument.presentation", ".odp"),
 ];
 
-/// Returns the attachments with text that takes a converter: PDF, office documents and RTF.
+/// Returns the attachments that need a converter to extract their text: PDF, office documents and RTF.
 pub fn documents<'s, 'a>(structure: &'s Structure<'a>) -> impl Iterator<Item = &'s Part<'a>> {
     structure.parts().iter().filter(|part| part.kind == Kind::Leaf && is_document(part))
 }

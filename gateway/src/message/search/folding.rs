@@ -1,9 +1,9 @@
 //! The form in which texts are compared: composed characters in lower case, each run of white space as one
-//! space, and no characters without a width. The result does not depend on how the text is divided into pieces.
+//! space, and no zero-width characters. The result does not depend on how the text is divided into pieces.
 
 use icu_normalizer::ComposingNormalizerBorrowed;
 
-/// Characters after which a text is cut even if the next one could combine with them. Real text has at most a
+/// Maximum length of a combining sequence, in characters. A longer sequence is split. Real text has at most a
 /// few combining characters in a row.
 const COMBINED_MAX: usize = 1_000;
 
@@ -12,7 +12,7 @@ const COMBINED_MAX: usize = 1_000;
 pub(super) struct Folding {
     /// Lower case, not yet composed. The last character may combine with the next one.
     pending: String,
-    /// Characters since the last one that begins a new combination.
+    /// Number of characters in the current combining sequence.
     combined: usize,
     after_space: bool,
 }
@@ -111,8 +111,8 @@ impl Folding {
     }
 }
 
-/// Returns whether the character never combines with the one before it. Not complete: it suffices that some
-/// characters of every usual text are included.
+/// Returns true only for characters that never combine with the preceding one. It does not recognize all such
+/// characters: it is enough that every ordinary text contains some that it recognizes.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,
@@ -122,7 +122,7 @@ fn starts_combination(character: char) -> bool {
 }
 
 /// Returns whether the character is invisible, such as a soft hyphen. Newsletters pad their preview with such
-/// characters. A change needs a new [`super::TEXT_VERSION`].
+/// characters. A change to this function needs a new [`super::TEXT_VERSION`].
 pub(in crate::message) fn has_no_width(character: char) -> bool {
     matches!(character, '\u{ad}' | '\u{34f}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }

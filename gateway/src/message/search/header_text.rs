@@ -6,10 +6,10 @@ use super::folding::fold_into;
 use crate::message::structure::{Part, Structure};
 use crate::message::{encoded_word, header, parameter};
 
-/// Length from which an unbroken run of base64 characters is not searchable: signatures and seals would
-/// double the text of usual messages, and contain any short text by chance.
+/// An unbroken run of base64 characters is not searchable from this length on. Otherwise signatures and seals
+/// would double the text of typical messages, and would match short search strings by chance.
 const CODED_OCTETS: usize = 50;
-/// Fields of which such runs are searchable.
+/// Fields in which long runs of base64 characters remain searchable.
 const IDENTIFIERS: [&str; 3] = ["message-id", "references", "in-reply-to"];
 
 /// Appends the fields of a header section in their folded form, one per line: unfolded, with encoded words

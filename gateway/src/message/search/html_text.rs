@@ -1,5 +1,5 @@
-//! The text of HTML as displayed: without tags, comments, scripts and styles, and with entities decoded. Works
-//! piece by piece; the result does not depend on the pieces.
+//! The text of HTML as displayed: without tags, comments, scripts and styles, and with entities decoded.
+//! Works piece by piece; the result does not depend on how the input is split.
 
 use crate::message::html_entity;
 
@@ -26,7 +26,7 @@ pub fn displayed_text(html: &str) -> String {
 #[derive(Debug, Default)]
 pub(super) struct HtmlText {
     state: State,
-    /// Input with a meaning that depends on what follows it.
+    /// Input that cannot be interpreted until more input has arrived.
     rest: String,
 }
 
@@ -64,7 +64,8 @@ impl HtmlText {
         }
     }
 
-    /// Returns how many octets were read. The others must be repeated with what follows them.
+    /// Returns how many octets were consumed. The caller must pass the rest again, together with the input
+    /// that follows.
     fn read(&mut self, html: &str, is_last: bool, shown: &mut impl FnMut(&str)) -> usize {
         let mut at = 0;
         while at < html.len() {
@@ -108,11 +109,12 @@ impl HtmlText {
         Some(self.begin_tag(rest, shown))
     }
 
-    /// Begins what `<` introduces, and returns its length up to the end of the name.
+    /// Starts the tag or comment that `<` introduces. Returns the number of octets up to the end of the tag's
+    /// name.
     fn begin_tag(&mut self, rest: &str, shown: &mut impl FnMut(&str)) -> usize {
         if rest.starts_with("<!--") {
             self.state = State::Comment;
-            // `<!-->` is a whole comment.
+            // Consume only `<!`, because the dashes may also belong to the end: `<!-->` is a whole comment.
             return 2;
         }
         let is_end = rest.starts_with("</");
@@ -156,7 +158,7 @@ impl HtmlText {
                     self.state = hidden.map_or(State::Text, State::Hidden);
                     return Some(at + 1);
                 }
-                // Only directly after `=` does a quote begin a value.
+                // A quote begins a value only directly after `=`.
                 None if after_equals && matches!(octet, b'"' | b'\'') => {
                     (quote, after_equals) = (Some(character), false);
                 }
@@ -175,7 +177,7 @@ impl HtmlText {
             self.state = State::Text;
             return Some(at + END.len());
         }
-        // The last octets may begin the end.
+        // Keep the last octets, because they may be the start of `-->`.
         let read = rest.floor_char_boundary(rest.len().saturating_sub(END.len() - 1));
         (read > 0).then_some(read)
     }

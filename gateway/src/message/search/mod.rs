@@ -25,8 +25,9 @@ pub use needle::{Needle, push_address};
 pub use part_text::{PartText, Region, RegionKind, regions};
 pub use text_needle::{TextMatch, TextNeedle};
 
-/// Version of the searchable text. Raise it with every change that makes a message's text differ: the index
-/// data of other versions is then ignored and written anew.
+/// Version of the searchable text. Raise it with every change that makes a message's text differ: index data
+/// of other versions is then ignored and rebuilt.
 pub const TEXT_VERSION: u8 = 2;
-/// Versions of the index that are searched while it is written anew: version 1 lacks the text of documents only.
+/// Versions of the index that are still searched while it is rebuilt. Version 1 differs only in lacking the
+/// text of documents.
 pub const SEARCHED_TEXT_VERSIONS: std::ops::RangeInclusive<u8> = 1..=TEXT_VERSION;

@@ -54,7 +54,7 @@ impl Needle {
         self.finder.find(folded(text).as_bytes()).is_some()
     }
 
-    /// The same for octets, ignoring ASCII case. The needle must be ASCII.
+    /// Like [`Self::is_in`], for octets and ignoring ASCII case. The needle must be ASCII.
     fn is_in_octets(&self, octets: &[u8]) -> bool {
         let needle = self.folded.as_bytes();
         let Some(rarest) = needle.get(self.rarest) else { return true };

@@ -10,7 +10,8 @@ use crate::message::charset;
 use crate::message::structure::{Kind, Part, Structure};
 use crate::message::transfer_encoding::Decoder;
 
-/// Octets, from the first one that is not ASCII, by which a missing charset is guessed.
+/// Length of the sample from which a missing charset is guessed, in octets. The sample starts at the first
+/// non-ASCII octet.
 const SAMPLE_OCTETS: usize = 1024;
 
 /// A range of the message that a body search covers.
@@ -53,7 +54,8 @@ pub fn regions(structure: &Structure<'_>) -> Vec<Region> {
     regions
 }
 
-/// Decodes a text part. Uses memory for a few pieces only, and returns the same text whatever the pieces are.
+/// Decodes a text part. Uses memory for a few pieces only, and returns the same text however the input is
+/// split.
 pub struct PartText {
     transfer: Decoder,
     charset: Charset,
@@ -65,7 +67,7 @@ pub struct PartText {
 }
 
 enum Charset {
-    /// The name is missing or unknown, and so far all octets are ASCII, except for these last ones.
+    /// The charset's name is missing or unknown. All octets before `sample` were ASCII.
     Guessed {
         name: Vec<u8>,
         sample: Vec<u8>,
@@ -156,7 +158,8 @@ impl Charset {
             octets = &joined;
             let guessed = match joined.get(..SAMPLE_OCTETS) {
                 Some(sample) => charset::encoding(name, sample),
-                // At the end of the text the last character must be complete.
+                // The text ends here, so its last character must be complete. The added space makes an
+                // incomplete character invalid.
                 None => charset::encoding(name, &[&joined, &b" "[..]].concat()),
             };
             *self = Self::Known(guessed.new_decoder_without_bom_handling());

@@ -17,7 +17,8 @@ fn certificate(host: &str) -> (ServerTls, VerifiedTls) {
 
 fn certificate_for(hosts: &[&str]) -> (ServerTls, VerifiedTls) {
     let names: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
-    // Certificates of the same name would be taken for forged ones, not for unknown ones.
+    // Give each certificate its own common name. With equal names, an unknown certificate would be rejected
+    // as forged and not as unknown.
     let mut parameters = rcgen::CertificateParams::new(names).expect("names");
     parameters.distinguished_name.push(rcgen::DnType::CommonName, hosts[0]);
     let key = rcgen::KeyPair::generate().expect("a key");
@@ -112,7 +113,7 @@ async fn sender_requires_tls_for_the_whole_way() {
     assert_eq!(run_with(&outbound, "b@free.test", SenderTls::Required).await, "5.7.10");
     assert_eq!((count(&old, "MAIL"), count(&bare, "MAIL"), count(&free, "MAIL")), (0, 0, 0));
 
-    // A report would be lost without the rest of the way.
+    // A DSN is sent even to a server without REQUIRETLS, because it would be lost otherwise.
     let mut report = job(&outbound, &["b@old.test"]);
     (report.request.sender, report.request.sender_tls) = (None, SenderTls::Required);
     assert_eq!(shown(outbound.deliver(&report).await), ["old.test"]);

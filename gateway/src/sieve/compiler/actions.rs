@@ -182,7 +182,7 @@ fn vacation(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     Ok(Command::Vacation(Box::new(vacation)))
 }
 
-/// Reads `notify` of RFC 5435, and that of the draft before it, which old scripts contain.
+/// Reads `notify` as RFC 5435 defines it, or in the syntax of the earlier draft, which old scripts use.
 fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<Command> {
     scope.needs(arguments, &["enotify", "notify"])?;
     let message = scope.tagged_text(arguments, "message")?;
@@ -211,12 +211,12 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<C
     Ok(Command::Notify(Box::new(notify)))
 }
 
-/// Returns the importance in the draft's words, as RFC 5435 counts.
+/// Reads the draft's `:high`, `:normal` or `:low`, and returns it as an importance of RFC 5435 (1 to 3).
 fn draft_importance(arguments: &mut Arguments<'_>) -> Result<Option<u8>> {
     arguments.one_tag(&[("high", 1), ("normal", 2), ("low", 3)])
 }
 
-/// Reads `denotify [MATCH-TYPE id] [:low / :normal / :high]` of the same draft.
+/// Reads `denotify [MATCH-TYPE id] [:low / :normal / :high]` of the draft that preceded RFC 5435.
 fn denotify(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     scope.needs(arguments, &["notify"])?;
     let importance = draft_importance(arguments)?;
@@ -231,7 +231,7 @@ fn denotify(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     Ok(Command::Denotify { importance, matching })
 }
 
-/// Fails if a constant is no field name (RFC 5322 §3.6.8).
+/// Fails if `name` is a constant that is not a valid field name (RFC 5322 §3.6.8).
 fn check_field_name(arguments: &Arguments<'_>, name: &Template) -> Result<()> {
     let is_valid =
         |name: &str| !name.is_empty() && name.bytes().all(|one| (33..=126).contains(&one) && one != b':');

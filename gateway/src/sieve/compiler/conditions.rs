@@ -66,12 +66,13 @@ pub(super) fn test(scope: &mut Scope, node: &Node) -> Result<Test> {
     Ok(found)
 }
 
-/// Simplifies constants, so that a block behind `ihave` of an unknown extension is never checked.
+/// Checks `allof` or `anyof`. Folds constant tests, so that a block guarded by `ihave` of an unknown
+/// extension is never checked.
 fn several(scope: &mut Scope, node: &Node) -> Result<Test> {
     if node.tests.is_empty() {
         return Err(ScriptError::new(node.line, format!("{}: needs tests", node.name)));
     }
-    // The value of a single test that decides the result.
+    // One test with this value decides the whole result: true for `anyof`, false for `allof`.
     let decisive = node.name == "anyof";
     let mut tests = Vec::with_capacity(node.tests.len());
     for inner in &node.tests {
@@ -294,7 +295,8 @@ fn notify_method(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> R
     Ok(Test::NotifyCapability { method, capability, matching })
 }
 
-/// Returns the variable of a flag command; `None` is the list that all filing uses.
+/// Returns the variable of a flag command; `None` means the implicit flag list that `keep` and `fileinto`
+/// use.
 pub(super) fn flag_variable(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Option<Variable>> {
     if arguments.count() < 2 {
         return Ok(None);

@@ -49,8 +49,8 @@ pub(in crate::sieve) const CAPABILITIES: [&str; 37] = [
     "virustest",
 ];
 
-/// Extensions by which a script can send text of a message elsewhere: also as the name of a folder, or by the error
-/// that the trace shows.
+/// Extensions that let a script reveal text of a message: by sending it elsewhere, by using it as the name of
+/// a folder, or by putting it into an error that the trace shows.
 const SENDING: [&str; 4] = ["enotify", "notify", "variables", "extracttext"];
 
 /// The author of a script.

@@ -90,7 +90,8 @@ impl State<'_> {
             Some(flags) => self.expand_all(flags).iter().flat_map(|flags| words(flags)).collect(),
             None => self.flags.clone(),
         };
-        // A copy of an earlier script in the chain becomes that of this one.
+        // If an earlier script in the chain filed a copy in this folder, this script's copy replaces it and
+        // inherits its flags.
         if let Some(Action::File(earlier)) = known.map(|position| self.outcome.actions.remove(position)) {
             self.first_action -= 1;
             let new: Vec<String> = earlier.flags.into_iter().filter(|flag| !flags.contains(flag)).collect();
@@ -175,13 +176,14 @@ impl State<'_> {
         if self.own_actions().iter().any(is_reply) {
             return Err(Stop::Failed("only one vacation reply is allowed".into()));
         }
-        // The reply of a later script replaces that of the domain.
+        // The reply of a later script replaces that of an earlier one, such as the domain's script.
         if let Some(earlier) = self.outcome.actions.iter().position(is_reply) {
             self.outcome.actions.remove(earlier);
             self.first_action -= 1;
         }
         let expand = |template: &Option<Template>| template.as_ref().map(|template| self.expand(template));
-        // Before expansion: a reply with `${subject}` in it still counts as one (RFC 5230 §4.2).
+        // The key uses the strings before expansion, so a reply that contains `${subject}` counts as the same
+        // reply for every subject (RFC 5230 §4.2).
         let source = |template: &Option<Template>| template.as_ref().map(|one| one.source.clone());
         let key = match &vacation.handle {
             Some(handle) => format!("handle {}", handle.source),
@@ -223,7 +225,7 @@ impl State<'_> {
         self.add(Action::Notify(Notification { method, from, message, importance, id }))
     }
 
-    /// Replaces the marks in messages of old scripts.
+    /// Replaces placeholders such as `$subject$` in the notification texts of old scripts.
     fn replace_marks(&self, message: &str) -> String {
         let field = |name| self.header.fields(name).first().map(|field| field.text()).unwrap_or_default();
         let mut text = message.replace("$env-from$", self.facts.sender);
@@ -290,7 +292,7 @@ impl State<'_> {
         let texts: Vec<(usize, String)> = fields.iter().map(|field| (field.position, field.text())).collect();
         let positions: Vec<usize> = texts.iter().map(|(position, _)| *position).collect();
         let chosen = select_position(&positions, index);
-        // From the end, so that the positions before stay valid.
+        // Delete from the end, so that the earlier positions stay valid.
         for (position, text) in texts.into_iter().rev().filter(|(position, _)| chosen.contains(position)) {
             let is_match = match matching {
                 Some(matching) => self.matches(matching, &[text], true)?,

@@ -90,7 +90,7 @@ impl<'a> State<'a> {
             Test::Envelope { fields, part, matching } => (self.envelope(fields, *part), matching),
             Test::Text { sources, matching } => {
                 let mut values = self.expand_all(sources);
-                // An empty string counts as none (RFC 5229 §5).
+                // `:count` does not count empty strings (RFC 5229 §5).
                 if matches!(matching.match_type, MatchType::Count(_)) {
                     values.retain(|value| !value.is_empty());
                 }
@@ -242,7 +242,7 @@ impl<'a> State<'a> {
 
     fn fields_of(&self, source: HeaderSource, name: &str) -> Vec<FieldView<'_>> {
         let in_part = |part| match part {
-            // With the changes that the script has made.
+            // The message's own header includes the changes that the script has made.
             0 => self.header.fields(name),
             part => {
                 let fields = header::fields(self.parts().header(part)).enumerate();
@@ -343,7 +343,7 @@ impl<'a> State<'a> {
                 fields.first().map(|field| field.text()).unwrap_or_default()
             }
         };
-        // Without an id no message equals another one.
+        // A message without an id is never a duplicate.
         if id.is_empty() {
             return Ok(false);
         }

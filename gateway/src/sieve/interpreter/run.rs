@@ -47,12 +47,13 @@ pub struct PendingQuestion {
     pub script: usize,
 }
 
-/// Runs scripts in order, such as those of a domain around that of an account. Each sees the changes of the header by
-/// those before it. The next one runs only if the last one keeps the message: so there is one `keep` for all.
+/// Runs scripts in order, such as a domain's scripts before and after an account's script. Each script sees
+/// the header changes of the earlier scripts. A script runs only if the previous one kept the message, so the
+/// whole chain has at most one `keep`.
 ///
 /// # Errors
 ///
-/// A question without an answer in `answers`: add it, and run the scripts again.
+/// Returns a question that has no answer in `answers`. The caller adds the answer and runs the scripts again.
 pub fn run(
     scripts: &[Result<Script, ScriptError>],
     facts: &Facts<'_>,
@@ -126,7 +127,8 @@ impl State<'_> {
         }
     }
 
-    /// Runs the block for the message and its parts, or for those in the part of the loop around this one.
+    /// Runs the block for the message and each of its parts. In a nested loop, runs it for the parts inside
+    /// the outer loop's current part.
     fn for_every_part(&mut self, block: &[Instruction]) -> Step<Flow> {
         let outer = self.frame.part;
         let mut parts = self.parts().subtree(outer.unwrap_or(0));
@@ -186,7 +188,8 @@ impl State<'_> {
         Ok(if flow == Flow::Stop { Flow::Stop } else { Flow::Next })
     }
 
-    /// Prepares the next script. Returns whether it runs: the one before must have kept the message.
+    /// Prepares the next script. Returns whether it runs, which requires that the previous script kept the
+    /// message.
     fn begin_script(&mut self) -> bool {
         let is_keep =
             |action: &Action| matches!(action, Action::File(one) if one.destination == Destination::Keep);

@@ -13,11 +13,11 @@ use crate::sieve::outcome::{Action, Destination, Filing, Outcome};
 use crate::sieve::part_view::PartView;
 use crate::sieve::template::{Piece, Template, Variable};
 
-/// An error without its line, which the caller adds.
+/// Why a script stops. `Failed` has no line number; the caller adds it.
 pub(super) enum Stop {
     Failed(String),
     Asks(Question),
-    /// With its line.
+    /// An error with its line number.
     Located(ScriptError),
 }
 
@@ -154,7 +154,8 @@ impl<'a> State<'a> {
         Ok(())
     }
 
-    /// Returns a string with its variables replaced. A constant one may exceed the limit of variables.
+    /// Returns a string with its variables replaced. A constant string is returned whole, even if it exceeds
+    /// the length limit for variables.
     pub(super) fn expand(&self, template: &Template) -> String {
         if template.is_constant() {
             return template.source.clone();

@@ -1,4 +1,4 @@
-//! Several scripts for one message: those of a domain, and between them that of an account.
+//! Several scripts for one message: a domain's scripts, with an account's script between them.
 
 use super::*;
 

@@ -90,8 +90,8 @@ pub enum RecipientReply {
     Accepted(PeerReply),
     /// The server rejected the recipient or the message, temporarily or permanently.
     Refused(PeerReply),
-    /// The server rejected the recipient with 552, which is temporary: older servers say so when they have
-    /// enough recipients (RFC 5321 §4.5.3.1.10).
+    /// The server rejected the recipient with 552, which is temporary: older servers send 552 when their
+    /// recipient limit is reached (RFC 5321 §4.5.3.1.10).
     Deferred(PeerReply),
 }
 
@@ -435,8 +435,8 @@ impl Client {
     fn data_answered(&mut self, reply: PeerReply) -> Option<TransactionReplies> {
         match (reply.is_intermediate(), self.has_recipients()) {
             (true, true) => self.state = State::Body,
-            // RFC 2920 §3.1: a pipelined DATA was accepted although every recipient was rejected: send an
-            // empty message.
+            // RFC 2920 §3.1: if a pipelined DATA is accepted although every recipient was rejected, the
+            // client must send an empty message.
             (true, false) => {
                 self.output.extend_from_slice(b".\r\n");
                 self.awaited.push_back(Awaited::End(None));

@@ -12,8 +12,8 @@ use super::super::session::{Session, State, Step, replies};
 use crate::limits::OVERSIZE_READ_FACTOR;
 
 impl<A> Session<A> {
-    /// Starts reading a chunk. A rejected chunk is read too, and answered after it: the client sends its
-    /// octets without waiting for a reply (RFC 3030 §2).
+    /// Starts reading a chunk. A rejected chunk is also read in full before the reply is sent, because the
+    /// client sends its octets without waiting for a reply (RFC 3030 §2).
     pub(super) fn bdat(&mut self, size_octets: u64, last: bool, now: Instant) -> Option<Step<A>> {
         let limit = self.config.message_octets as u64;
         if size_octets > limit.saturating_mul(OVERSIZE_READ_FACTOR) {
@@ -33,7 +33,7 @@ impl<A> Session<A> {
             let decoder = DataDecoder::for_chunks(self.config.line_endings());
             self.transfer = Some(Box::new(MessageReceiver::new(decoder, self.config.message_octets, now)));
         }
-        // Not always the first chunk, which may be empty.
+        // Memory is requested at the first chunk that is not empty, which need not be the first chunk.
         let has_memory = self.transfer.as_ref().is_some_and(|transfer| transfer.granted_octets > 0);
         let ask = skipped.is_none() && !has_memory && size_octets > 0;
         self.state = State::Chunk { left_octets: size_octets, size_octets, last, skipped };

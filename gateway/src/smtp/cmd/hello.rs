@@ -51,7 +51,7 @@ impl<A> Session<A> {
         if self.config.starttls && self.channel != ChannelSecurity::Tls {
             offers.push_str("\nSTARTTLS");
         }
-        // It promises TLS for the rest of the way (RFC 8689 §2).
+        // REQUIRETLS promises TLS on all further hops, so it is offered only over TLS (RFC 8689 §2).
         if self.channel == ChannelSecurity::Tls {
             offers.push_str("\nREQUIRETLS");
         }

@@ -40,7 +40,8 @@ impl<A> Session<A> {
     }
 
     /// Ends [`Step::CheckRecipient`]: adds the recipient with the policy's data for it, or sends the policy's
-    /// rejection. The data come with the octets that they add to a queue entry.
+    /// rejection. An accepting `verdict` also contains the number of octets that the recipient adds to a
+    /// queue entry.
     pub fn recipient_checked(&mut self, candidate: RcptCommand, verdict: Result<(usize, A), Reply>) {
         self.state = State::Commands;
         let RcptCommand { path, parameters } = candidate;

@@ -2,15 +2,16 @@
 //!
 //! Only `CRLF . CRLF` ends a message, and a leading dot is removed only after CRLF. A bare CR or LF never
 //! counts as a line ending here, not even where it is repaired, so that no other server can find a second
-//! message in the same octets (SMTP smuggling). Octets that no message may contain are repaired or removed (RFC
-//! 7103 §6 and §7.6): users that wait for a bounce cannot correct the program that wrote it.
+//! message in the same octets (SMTP smuggling). Octets that no message may contain are repaired or removed
+//! (RFC 7103 §6 and §7.6). Refusing the message would not help, because the users that wait for it cannot
+//! correct the program that wrote it.
 
 /// How to treat line endings other than CRLF.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineEndings {
     /// Bare LF becomes CRLF; bare CR is removed.
     RepairLf,
-    /// Bare LF and bare CR become CRLF. Of several CR before an LF only the last counts.
+    /// Bare LF and bare CR become CRLF. Several CRs before an LF count as one.
     RepairAll,
 }
 

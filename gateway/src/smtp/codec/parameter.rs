@@ -27,7 +27,8 @@ pub enum SenderTls {
     /// Nothing: the recipient's policies apply.
     #[default]
     Unspecified,
-    /// REQUIRETLS: only servers that prove their name, use TLS and promise the same.
+    /// REQUIRETLS: the message may go only to servers that use TLS, prove their name, and support REQUIRETLS
+    /// themselves.
     Required,
     /// `TLS-Required: No`: delivery matters more than TLS, whatever the recipient's policies say.
     Optional,

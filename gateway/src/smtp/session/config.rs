@@ -41,7 +41,7 @@ pub struct Config {
     pub recipients: usize,
     /// Whether to offer STARTTLS.
     pub starttls: bool,
-    /// Offered to users that log in.
+    /// SASL mechanisms that are offered to clients.
     pub mechanisms: Mechanisms,
     /// Networks from which clients may log in without TLS.
     pub trusted_networks: Vec<Network>,

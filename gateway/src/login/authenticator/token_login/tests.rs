@@ -39,7 +39,7 @@ fn document(value: &Value) -> Answer {
 
 #[derive(Default)]
 struct State {
-    /// By path.
+    /// The answer for each request path.
     answers: HashMap<&'static str, Answer>,
     /// Authorization and body of each POST.
     posted: Vec<(String, String)>,
@@ -82,7 +82,8 @@ impl Provider {
         self.state.lock().answers.insert(path, answer);
     }
 
-    /// Makes it call every token a valid one of ann@a.example, except for these fields.
+    /// Makes the provider report every token as a valid token of ann@a.example. `changes` overrides fields of
+    /// that answer.
     fn confirm(&self, changes: &Value) {
         let mut info = json!({"active": true, "client_id": "mail", "email": "ann@a.example"});
         info.as_object_mut().expect("an object").extend(changes.as_object().expect("an object").clone());
@@ -220,7 +221,7 @@ async fn nonsense_of_provider_is_no_wrong_token() {
         provider.answer("/check", answer.clone());
         provider.answer("/keys", answer);
         assert_eq!(log_in(&asking, "", "opaque").await, Err(LoginError::Unavailable), "{number}");
-        // A new one, since failed requests for keys are not repeated at once.
+        // Use a new authenticator, since a failed request for keys is not repeated at once.
         let checking = authenticator(vec![local.clone()]).await;
         assert_eq!(log_in(&checking, "", &provider.jwt()).await, Err(LoginError::Unavailable), "{number}");
     }
