@@ -107,7 +107,7 @@ impl PendingMessage {
             return Err(storage_reply::TRY_AGAIN);
         }
         let (id, submitter, sent_as) = (self.id, self.submitter, self.sent_as.clone());
-        // Mail that a backup region accepts is journaled later, by the primary region.
+        // A backup region makes no journal copies.
         let journal = match acceptor {
             Acceptor::Deliverer(_) => self.journal(resolver).await?,
             _ => Journal::default(),
