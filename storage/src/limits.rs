@@ -14,24 +14,26 @@ pub const MAILBOXES_PER_ACCOUNT: usize = 5_000;
 pub const MAILBOXES_RETAINED: usize = 20_000;
 /// Maximum subscriptions of an account, including names without a mailbox.
 pub const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
-/// Memory for the bodies of one COPY to an account of another domain, which are sealed anew, in octets. Longer bodies than
-/// `bodies.staging_octets` do not count.
+/// Memory for the bodies of one COPY to an account of another domain, in octets. Such a COPY encrypts the
+/// bodies again. Bodies longer than `bodies.staging_octets` do not count.
 pub const RESEALED_COPY_OCTETS: usize = 32 << 20;
 /// Maximum entries of an access control list, which is one value.
 pub const ACL_ENTRIES: usize = 1_000;
 /// Maximum access control lists that name one user, or one domain. LIST reads all of them.
 pub const GRANTS_PER_USER: usize = 10_000;
-/// Maximum annotations that a user has for one mailbox, or that all users share there. RFC 5464 §4.1 requires ten.
+/// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
+/// RFC 5464 §4.1 requires at least ten.
 pub const METADATA_ENTRIES: usize = 100;
-/// Maximum octets of these annotations together: a transaction reads all of them.
+/// Maximum total octets of each such set of annotations, because one transaction reads the whole set.
 pub const METADATA_OCTETS: usize = 1 << 20;
 /// Maximum octets of one annotation, which is one value.
 pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
-/// A mailbox with fewer unused UIDs gets a new UIDVALIDITY. Far more than it uses until a background task has done that.
+/// A mailbox with fewer unused UIDs gets a new UIDVALIDITY. The margin is far larger than the number of UIDs
+/// that the mailbox can use before a background task has renumbered it.
 pub const UIDS_LEFT: u32 = 1 << 24;
 /// Maximum keywords of a mailbox. Their table is one value.
 pub const KEYWORDS_PER_MAILBOX: usize = 1_000;
-/// Maximum keywords of one message. Each change of one sends all of them to clients.
+/// Maximum keywords of one message. Whenever one of them changes, all of them are sent to clients.
 pub const KEYWORDS_PER_MESSAGE: usize = 100;
 /// Maximum total octets of a mailbox's keywords, so that their table fits one value.
 pub const KEYWORDS_OCTETS: usize = 80_000;
@@ -43,7 +45,8 @@ pub const PREFIX_OCTETS: usize = 16 * 1024;
 /// Maximum messages in one chunk of a snapshot. Changing one message copies its chunk (16 octets per
 /// message).
 pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
-/// Size at which a change log value is closed, in octets: below [`VALUE_OCTETS`] whatever flags follow.
+/// Size at which a change log value is closed, in octets. The value stays below [`VALUE_OCTETS`] even if its
+/// last change has the longest possible flags.
 pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
 /// Commits to a mailbox between two checks of its change log.
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
@@ -51,14 +54,14 @@ pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
 pub const CHANGE_LOG_COMMITS: usize = 16 * 1024;
 /// A view that lags by more commits reads the whole mailbox again.
 pub const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
-/// Messages from which a mailbox gets a checkpoint. Reading fewer records takes a millisecond.
+/// A mailbox with at least this many messages gets a checkpoint. Reading fewer records takes a millisecond.
 pub const CHECKPOINT_MESSAGES: u32 = 1024;
 /// UIDs per part of a checkpoint; a change rewrites one part. A part has about 20 octets if its messages
 /// never changed, 16 KiB if each has its own flags and MODSEQ. Smaller in unit tests, so that small mailboxes
 /// have several parts.
 pub const CHECKPOINT_PART_UIDS: u32 = if cfg!(test) { 8 } else { 4096 };
-/// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. Only thousands of different keyword sets
-/// exceed it, and some unit tests.
+/// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. A part exceeds it only if it has
+/// thousands of different keyword sets, or in some unit tests.
 pub const CHECKPOINT_PART_OCTETS: usize = if cfg!(test) { 48 } else { 90_000 };
 /// Maximum parts of a checkpoint written in one transaction: 1 MB at most.
 pub const CHECKPOINT_STEP_PARTS: usize = 64;
@@ -66,15 +69,15 @@ pub const CHECKPOINT_STEP_PARTS: usize = 64;
 pub const CHECKPOINT_CHECK_COMMITS: u64 = 256;
 /// New messages between two checks of the checkpoint.
 pub const CHECKPOINT_CHECK_MESSAGES: u32 = 1024;
-/// Maximum commits after a checkpoint before it is renewed, whatever the size of the mailbox. Replaying that
+/// A checkpoint is renewed after at most this many commits, whatever the size of the mailbox. Replaying that
 /// many takes some milliseconds. It is far below [`VIEW_CATCH_UP_COMMITS`].
 pub const CHECKPOINT_BEHIND_COMMITS: u64 = 2 * 1024;
-/// A checkpoint of n messages is renewed after n commits divided by this number. That costs at most about
-/// 1,300 octets written per commit.
+/// A checkpoint of n messages is renewed after n / `CHECKPOINT_MESSAGES_A_COMMIT` commits. That costs at most
+/// about 1,300 octets written per commit.
 pub const CHECKPOINT_MESSAGES_A_COMMIT: u64 = 256;
-/// Maximum reads of one transaction for scattered messages.
+/// Maximum reads that one transaction makes to fetch messages with scattered UIDs.
 pub const PICK_READS: usize = 1_000;
-/// Maximum reads of one transaction at the same time. Each may be a round trip to another node.
+/// Maximum concurrent reads of one transaction. Each may be a round trip to another node.
 pub const CONCURRENT_READS: usize = 64;
 /// Maximum octets of changes that a view replays. Beyond it the whole mailbox is read again.
 pub const VIEW_CATCH_UP_OCTETS: usize = 4 << 20;
@@ -105,10 +108,10 @@ pub const SINGLE_COMMIT_OCTETS: usize = 4_000_000;
 pub const IMPORT_LOOKUPS: usize = 1_000;
 /// Maximum messages that COPY copies in one transaction.
 pub const SINGLE_COMMIT_MESSAGES: usize = 2_000;
-/// Octets that an account may upload in a day, for attachments and the like. They count in no quota until a message
-/// contains them.
+/// Octets that an account may upload in a day, for attachments and the like. An upload counts towards the
+/// quota only once a message contains it.
 pub const UPLOAD_OCTETS_PER_DAY: u64 = if cfg!(test) { 1000 } else { 4 << 30 };
-/// Tokens of an account for the admin API.
+/// Maximum tokens that an account can have for the admin API.
 pub const API_TOKENS: usize = 50;
 /// Maximum length of the reason of a legal hold, in octets.
 pub const HOLD_REASON_OCTETS: usize = 500;
@@ -117,20 +120,20 @@ pub const TRANSFER_STEP_MESSAGES: usize = 500;
 /// UIDs (of 2^32) reserved for messages that arrive during a bulk insert, which takes seconds. If more
 /// messages arrive, the bulk insert starts again at higher UIDs.
 pub const BULK_INSERT_UID_GAP: u32 = 1 << 16;
-/// MODSEQs (of 2^63) reserved for the same purpose.
+/// MODSEQs (of 2^63) reserved for commits that happen during a bulk insert.
 pub const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
 /// UIDs (of 2^32) that a mailbox skips after a data loss: more than can have been assigned since the
 /// surviving state, even by very large copies, each of which leaves a gap of [`BULK_INSERT_UID_GAP`].
 pub const SKIPPED_UIDS: u32 = 1 << 24;
-/// After a data loss MODSEQs (of 2^63) continue at the next multiple of two to this power. No mailbox gets
-/// that far otherwise, so the bits above show whether a MODSEQ is older than the last loss.
+/// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. No mailbox
+/// gets that far in normal use, so the higher bits show whether a MODSEQ is older than the last loss.
 pub const SKIPPED_MODSEQ_BITS: u32 = 40;
-/// Mailbox ids and UIDVALIDITY values that an account skips after a data loss: more than it can have
-/// mailboxes.
+/// Mailbox ids and UIDVALIDITY values that an account skips after a data loss: more than the maximum number
+/// of its mailboxes.
 pub const SKIPPED_MAILBOXES: u32 = 1 << 13;
 const _: () = assert!(SKIPPED_MAILBOXES as usize > MAILBOXES_PER_ACCOUNT);
-/// Maximum mailbox and account records changed in one such transaction. Fewer in unit tests, which have few
-/// records.
+/// Maximum mailbox and account records changed in one transaction that skips ids after a data loss. Fewer in
+/// unit tests, which have few records.
 pub const SKIPPED_STEP_RECORDS: usize = if cfg!(test) { 3 } else { 4_096 };
 /// Maximum deliveries to one mailbox in one transaction.
 pub const DELIVERY_BATCH_MESSAGES: usize = 128;
@@ -138,14 +141,15 @@ pub const DELIVERY_BATCH_MESSAGES: usize = 128;
 pub const DELIVERY_BATCH_OCTETS: usize = 1_000_000;
 /// Maximum deliveries queued for one mailbox. Further ones fail with `Overloaded`.
 pub const DELIVERIES_WAITING: usize = 4_096;
-/// Maximum octets of deliveries queued for one mailbox: what it commits in a few seconds.
+/// Maximum octets of deliveries queued for one mailbox: about as much as the mailbox commits in a few
+/// seconds.
 pub const DELIVERIES_WAITING_OCTETS: usize = 64 << 20;
-/// New messages of a mailbox after which it is due for indexing. Fewer are searched directly, in a few
-/// milliseconds.
+/// New messages of a mailbox after which it is due for indexing. Fewer messages are searched without the
+/// index, in a few milliseconds.
 pub const INDEX_DUE_MESSAGES: u32 = 256;
 /// Maximum messages in one part of the search index. Opening a part takes about 300 octets for each.
 pub const INDEX_PART_MESSAGES: u32 = 16 * 1024;
-/// Octets of text from which a part of the search index gets no more messages.
+/// Size at which a part of the search index is closed, in octets of text.
 pub const INDEX_PART_TEXT_OCTETS: u64 = 64 << 20;
 /// Memory for the words of a part that is being written, in octets. Beyond it the part gets no more messages.
 pub const INDEX_WORDS_OCTETS: usize = 32 << 20;
@@ -157,17 +161,18 @@ pub const INDEX_LOADS_CONCURRENCY: usize = 4;
 pub const INDEX_READS_CONCURRENCY: usize = 8;
 /// Maximum gap between two texts that are read in one request, in octets.
 pub const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
-/// Days after the purge of a message at which its text must have left the search index.
+/// A purged message's text must be removed from the search index within this many days.
 pub const INDEX_EXPUNGED_DAYS: u32 = 30;
 /// Maximum messages that a background worker handles in one transaction, writing about 400 octets for each.
 pub const DEFERRED_STEP_MESSAGES: usize = 1_000;
-/// Mailboxes whose expunged messages a node purges at once. All of a day's are due at the same midnight.
+/// Mailboxes whose expunged messages a node purges at once. All purges of one day become due at the same
+/// midnight.
 pub const PURGES_CONCURRENCY: usize = 8;
 /// Maximum deferred tasks that a worker reads at once.
 pub const DEFERRED_ITEMS: usize = 256;
-/// Retention of a delivery's result under its operation id: longer than queue and relay retry (five days). A
-/// delivery retried later would store a second copy. (`queue.lifetime_seconds` may be set to 30 days, so
-/// "five days" holds for the default only.)
+/// Retention of a delivery's result under its operation id: longer than the queue and the relay keep retrying
+/// (five days). A delivery retried later would store a second copy. (`queue.lifetime_seconds` may be set to
+/// 30 days, so "five days" holds for the default only.)
 pub const DELIVERY_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Age at which an unfinished bulk insert is rolled back.
 pub const BULK_INSERT_LIFE: Duration = Duration::from_secs(15 * 60);
@@ -179,7 +184,8 @@ pub const LISTING_STEP_OCTETS: usize = 512 * 1024;
 
 // Transactions.
 
-/// Longest key, in octets: FoundationDB's limit of 10,000, minus what its engine adds before and after.
+/// Longest key, in octets: FoundationDB's limit of 10,000, minus the prefix and suffix that the FoundationDB
+/// engine adds.
 pub const KEY_OCTETS: usize = 9_900;
 /// Longest value, in octets. FoundationDB's own limit.
 pub const VALUE_OCTETS: usize = 100_000;
@@ -190,8 +196,8 @@ pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
 /// Interval at which each node syncs the store clock. If the last node stops, the time since its last sync is
 /// lost, and mail that arrived meanwhile waits that much longer.
 pub const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
-/// The store clock is written only if it is this far behind: once every few seconds, however many nodes sync
-/// it.
+/// The store clock is written only if it is this far behind. So it is written once every few seconds, however
+/// many nodes sync it.
 pub const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
 /// Maximum time by which a process extrapolates the store clock without a sync; then the clock stops. So a
 /// jump of the monotonic clock, as after a migration of the machine, expires no data.
@@ -199,12 +205,13 @@ pub const CLOCK_MAX_EXTRAPOLATION: Duration = Duration::from_secs(60);
 /// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
 /// `Overloaded`.
 pub const TRANSACTION_ATTEMPTS: u32 = 64;
-/// Retention of an operation's result under its id: longer than anything retries. An operation repeated later
-/// takes effect again.
+/// Retention of an operation's result under its id: longer than any caller keeps retrying. An operation
+/// repeated later takes effect again.
 pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
-/// Retention of a commit's result under an id that only its caller has: longer than the caller retries, plus
-/// the 23 hours by which the store clock may be late on a machine that was suspended. Each STORE, EXPUNGE,
-/// COPY or change of mailboxes leaves about 45 octets for this time: a million of them per day are 45 MB.
+/// Retention of a commit's result under an id that only its caller knows: longer than the caller keeps
+/// retrying, plus the 23 hours by which the store clock may be late on a machine that was suspended. Each
+/// STORE, EXPUNGE, COPY or change of mailboxes leaves about 45 octets for this time: a million of them per
+/// day are 45 MB.
 pub const COMMIT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNKNOWN_TIMEOUT.as_secs());
 /// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
@@ -226,10 +233,11 @@ pub const FOUNDATIONDB_COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(FOUNDATIONDB_COMMIT_TIMEOUT.as_secs() > TRANSACTION_LIFETIME.as_secs());
 /// Maximum backoff after a conflict. The backoff doubles up to it, with jitter.
 pub const CONFLICT_BACKOFF_MAX: Duration = Duration::from_millis(50);
-/// How long a commit with unknown result is retried to learn it. Elections and recoveries take less, and
-/// clients wait for minutes (RFC 5321 §4.5.3.2.6). Shorter in unit tests, which wait for it.
+/// How long a commit with an unknown result is retried in order to learn the result. Elections and recoveries
+/// take less, and clients wait for minutes (RFC 5321 §4.5.3.2.6). Shorter in unit tests, which wait for this
+/// timeout.
 pub const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
-/// Maximum backoff after a commit with unknown result, also doubled, with jitter.
+/// Maximum backoff after a commit with an unknown result. The backoff doubles up to it, with jitter.
 pub const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 // Directory.
@@ -277,31 +285,38 @@ pub const GROUP_MEMBERS: usize = 50_000;
 pub const GROUP_MEMBERS_BATCH: usize = 500;
 /// Days after which messages in Junk and Trash are deleted in a new domain.
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
-/// Maximum of these days.
+/// Longest time that can be configured for keeping messages in Junk and Trash, in days.
 pub const TRASH_DAYS: u32 = 3650;
-/// Days on which mail of a mailing list to a member fails for good, until the member gets no more.
+/// A member of a mailing list gets no more mail once list mail to it has failed permanently on this many
+/// days.
 pub const LIST_BOUNCE_DAYS: u32 = 5;
-/// A member whose mail has not failed for this long starts anew.
+/// A member's count of days with failures is reset once its mail has not failed for this long.
 pub const LIST_BOUNCE_MEMORY: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Longest local part of a mailing list: that of its return paths also has a token.
+/// Longest local part of a mailing list's address, in octets. It leaves room for the token that the list's
+/// return paths add.
 pub const LIST_NAME_OCTETS: usize = 40;
 /// Maximum mail filter scripts of one account.
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
 pub const SCRIPT_NAME_CHARACTERS: usize = 128;
-/// Most personal aliases that a domain can allow each account. One transaction reads all of an account.
+/// Most personal aliases that a domain can allow each account. One transaction reads all aliases of an
+/// account.
 pub const PERSONAL_ALIASES: u32 = 200;
-/// Maximum domains that one account administers. An administrator of more can have the role for the server.
+/// Maximum domains that one account administers. An account that must administer more can be made an
+/// administrator of the whole server.
 pub const ROLE_DOMAINS: usize = 1000;
 /// Maximum app passwords of an account: more than anybody has devices.
 pub const APP_PASSWORDS: usize = 50;
-/// Wrong codes of a second factor in a row after which none is accepted for [`SECOND_FACTOR_LOCK`].
+/// After this many consecutive wrong codes of a second factor, no code is accepted for
+/// [`SECOND_FACTOR_LOCK`].
 pub const SECOND_FACTOR_FAILURES: u32 = 5;
-/// How long no code is accepted then. Guessing one takes years.
+/// How long no code is accepted after [`SECOND_FACTOR_FAILURES`] wrong ones. At this rate, guessing a code
+/// takes years.
 pub const SECOND_FACTOR_LOCK: Duration = Duration::from_secs(15 * 60);
-/// Maximum logins of an account in browsers at the same time. A further one ends the oldest.
+/// Maximum concurrent browser sessions of an account. A further login ends the oldest session.
 pub const WEB_SESSIONS: usize = 32;
-/// Logins of mail programs that an account's owner can see, each with another protocol, address or credential.
+/// Maximum recent logins of mail programs that an account's owner can see. One login is kept for each
+/// combination of protocol, address and credential.
 pub const RECENT_LOGINS: usize = 50;
 /// How long such a login is shown.
 pub const RECENT_LOGIN_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -327,7 +342,8 @@ pub const ALIAS_DOMAINS: usize = 1000;
 // Bodies.
 /// Longest body, in octets. Its frame table must fit one value (3 octets for each frame of 64 KiB).
 pub const BODY_OCTETS: u64 = 1 << 30;
-/// Size of one value of a staged body, in octets: with its record below [`VALUE_OCTETS`].
+/// Size of one value of a staged body, in octets. Together with its record, the value stays below
+/// [`VALUE_OCTETS`].
 pub const BODY_PIECE_OCTETS: usize = 90_000;
 /// Maximum owners of one body listed in a segment's footer. Recovery from the bucket needs one.
 pub const BODY_OWNERS_LISTED: usize = 1000;
@@ -338,29 +354,32 @@ pub const SEGMENT_ENTRIES: usize = 8192;
 pub const SEGMENT_FOOTER_OCTETS: usize = 64 << 20;
 /// Maximum pieces of a long body written in one transaction, to keep it below 1 MB.
 pub const BODY_PIECES_BATCH: usize = 10;
-/// How long the object of an abandoned upload is deleted repeatedly: a request that timed out may still
-/// create it.
+/// How long the deletion of an abandoned upload's object is repeated, because a request that timed out may
+/// still create the object.
 pub const ABANDONED_OBJECT_CLEANUP: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum domain keys in the cache, about 100 octets each.
 pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
-/// Maximum octets that one request of a body reader fetches, encrypted or unpacked: the memory of a stalled
-/// reader.
+/// Maximum octets that one request of a body reader fetches, counted both as stored and as unpacked. A
+/// stalled reader holds this much memory.
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
 pub const BODIES_BATCH: usize = 256;
-/// From this many bodies on, a read is a scan: bodies on the local disk are cached only when a scan reads them again.
+/// A read of at least this many bodies counts as a scan. A scan caches bodies from the local disk only when
+/// it reads them for the second time.
 pub const BODIES_SCAN: usize = 32;
 /// Time after which packing and garbage collection commit what a transaction has changed so far, and read at a
 /// new version. On a node far from the voters, [`BODIES_BATCH`] reads take longer than [`TRANSACTION_LIFETIME`].
 pub const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });
-/// Staged bodies read in parallel while packing. Those of one segment are in memory anyway.
+/// Staged bodies read in parallel while packing. This costs no extra memory, since all bodies of a segment
+/// are held in memory anyway.
 pub const PACKED_CONCURRENCY: usize = 16;
 /// Longest body that is loaded together with others, in octets. Longer ones are streamed one by one.
 pub const BODY_LOADED_OCTETS: u64 = 128 * 1024;
 /// Maximum gap between bodies of a segment that are read in one request, in octets: a page, which is read
 /// anyway.
 pub const SEGMENT_GAP_OCTETS: u64 = 4 * 1024;
-/// The same for a bucket, where requests cost more than octets. The gaps are held in memory with the rest.
+/// Like [`SEGMENT_GAP_OCTETS`], but for a bucket, where requests cost more than octets. The gaps are held in
+/// memory together with the bodies.
 pub const REMOTE_GAP_OCTETS: u64 = 32 * 1024;
 /// Segments read in parallel for one reader.
 pub const SEGMENTS_CONCURRENCY: usize = 8;
@@ -370,7 +389,7 @@ pub const PREFIXES_BATCH: usize = 64;
 /// Bodies that a verification checks in parallel. If it reads them, each uses up to
 /// [`BODY_READ_AHEAD_OCTETS`].
 pub const VERIFIED_CONCURRENCY: usize = 16;
-/// Maximum problems that a verification lists. It counts all.
+/// Maximum problems that a verification lists. Further problems are only counted.
 pub const VERIFY_PROBLEMS_LISTED: usize = 1000;
 // Mail queue.
 /// Longest payload of a queue entry, in octets: about 10,000 recipients with their state.
@@ -385,10 +404,12 @@ pub const QUEUE_LISTED_BATCH: usize = 1000;
 pub const QUEUE_LISTED_OCTETS: usize = 4 << 20;
 /// Maximum unreadable queue entries that a node remembers, so that it skips them.
 pub const QUEUE_UNREADABLE: usize = 10_000;
-/// How long a node looks for an entry that it may have added as claimed: longer than a commit of unknown
-/// result can still take effect, if its leader regains the quorum.
+/// How long a node keeps looking for a queue entry that it tried to add as already claimed, if the result of
+/// the commit is unknown. It is longer than the time in which such a commit can still take effect, which
+/// happens if its leader regains the quorum.
 pub const LATE_ENTRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Interval at which it looks. In unit tests each search for due entries does.
+/// Interval at which a node looks for such entries. In unit tests it looks whenever it searches for due
+/// entries.
 pub const LATE_ENTRY_INTERVAL: Duration = Duration::from_nanos(if cfg!(test) { 1 } else { 10_000_000_000 });
 /// Maximum sleep of a queue worker. Then it checks the queue, even if no watch fired.
 pub const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -415,12 +436,12 @@ pub const LOG_ENTRY_OCTETS: usize = 2 * TRANSACTION_OCTETS;
 /// Values of this size or more, in octets, are stored only in the log; the tree holds a pointer. Smaller
 /// ones, which range reads fetch with their neighbours, are stored in the tree.
 pub const VALUE_SEPARATION_OCTETS: usize = 2048;
-/// Size of the log since the last memtable rotation that forces the next one, in octets. With what is being
-/// flushed, a restart replays about three times as much.
+/// The memtable is rotated once the log has grown by this many octets since the last rotation. A restart
+/// replays about three times as much, because it also replays the memtables that were being flushed.
 pub const MEMTABLE_LOG_OCTETS: u64 = 64 * 1024 * 1024;
-/// Maximum keys that one `clear_range` deletes. It runs inline and must not delay other commits. More than
-/// the pieces of the longest body, which are cleared at once; callers clear larger ranges in several
-/// transactions.
+/// Maximum keys that one `clear_range` deletes. It runs inline and must not delay other commits. The limit
+/// exceeds the number of pieces of the longest body, which are cleared at once. Callers clear larger ranges
+/// in several transactions.
 pub const CLEAR_RANGE_KEYS: usize = 16_384;
 const _: () = assert!(BODY_OCTETS as usize / BODY_PIECE_OCTETS + 64 < CLEAR_RANGE_KEYS);
 /// Maximum transactions in one write batch, so that the first does not wait long for the last.
@@ -450,7 +471,7 @@ pub const RAFT_REQUEST_ENTRIES: u64 = 256;
 pub const RAFT_WAL_BATCH_ENTRIES: u64 = 16;
 /// Default size of the log kept for lagging voters, in octets.
 pub const RAFT_LOG_RETENTION_OCTETS: u64 = 256 << 20;
-/// Factor by which more log is kept at most for a voter that receives a snapshot, or catches up after one.
+/// The retained log may grow by this factor while a voter receives a snapshot or catches up after one.
 pub const RAFT_LOG_RETENTION_FACTOR: u64 = 8;
 /// Free space needed to reopen a group after its disk was full, in log segments.
 pub const REOPEN_FREE_SEGMENTS: u64 = 4;
@@ -458,7 +479,8 @@ pub const REOPEN_FREE_SEGMENTS: u64 = 4;
 pub const RAFT_PURGE_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval at which a leader checks its own health.
 pub const RAFT_HEALTH_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a leader's disk may confirm nothing before it transfers leadership: longer than a usual stall.
+/// How long a leader's disk may confirm no write before the leader transfers leadership: longer than a usual
+/// stall.
 pub const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 /// Timeout of an AppendEntries request, in addition to its transfer time: longer than a usual disk stall.
 /// Afterwards the entries are sent again.
@@ -487,7 +509,7 @@ pub const QUEUED_READS: usize = 65_536;
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a read waits for the local voter to catch up before it goes to other voters.
 pub const LAG_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long further reads then go to other voters directly.
+/// After [`LAG_TIMEOUT`] has expired, further reads go directly to other voters for this long.
 pub const LAG_REDIRECT_TIME: Duration = Duration::from_secs(5);
 /// How long a commit waits for a leader and its majority. If it was already submitted, it fails with
 /// `CommitUnknown`.
@@ -496,8 +518,8 @@ pub const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Part of it in which a new voter must catch up, or another change must end. Then the caller has to ask
-/// again.
+/// Part of [`MEMBERSHIP_TIMEOUT`] within which a new voter must catch up, or a concurrent change must end. If
+/// that takes longer, the caller has to repeat its request.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 20 });
 /// Maximum entries that a learner may lag when it is promoted to a voter.
 pub const PROMOTION_LAG_ENTRIES: u64 = 64;
@@ -507,7 +529,7 @@ pub const SKIPPED_VERSIONS: u64 = 1 << 40;
 /// How long a closing group waits for commits that have no majority. Afterwards those commits end with
 /// `CommitUnknown`.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a voter holds a watch of another node before it responds that nothing changed.
+/// How long a voter keeps another node's watch request open before it responds that nothing changed.
 pub const WATCH_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum concurrent reads and commits handled for other nodes.
 pub const CONCURRENT_CALLS: usize = 4096;
@@ -535,8 +557,8 @@ pub const CHALLENGE_OCTETS: usize = 255;
 
 // Migration of an installation's metadata and bodies.
 
-/// Maximum pairs on a page that a migration compares. With its octets, this limits the memory for one side.
-/// Fewer in unit tests, which have small installations.
+/// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
+/// the memory for one side. Fewer in unit tests, which have small installations.
 pub const MIGRATION_PAGE_PAIRS: usize = if cfg!(test) { 8 } else { 4096 };
 /// Size at which such a page ends, in octets. Writing two pages takes less than a third of
 /// [`TRANSACTION_OCTETS`].
@@ -544,8 +566,8 @@ pub const MIGRATION_PAGE_OCTETS: usize = 1_000_000;
 const _: () = assert!(
     3 * (2 * (MIGRATION_PAGE_OCTETS + VALUE_OCTETS) + 64 * MIGRATION_PAGE_PAIRS) < TRANSACTION_OCTETS
 );
-/// Passes after which a migration gives up on a source that keeps changing. On an idle one the second pass
-/// finds nothing.
+/// Passes after which a migration gives up on a source that keeps changing. If the source is idle, the second
+/// pass finds no differences.
 pub const MIGRATION_PASSES: u32 = 5;
 /// How long a migration retries an unavailable database before its run ends: longer than an election or a
 /// recovery.
@@ -565,8 +587,8 @@ pub const BACKUP_CHUNK_OCTETS: u32 = if cfg!(test) { 2_000 } else { 256 << 10 };
 pub const BACKUP_CHUNK_OCTETS_MIN: usize = BACKUP_CHUNK_OCTETS as usize / 4;
 /// Size at which a piece ends in any case.
 pub const BACKUP_CHUNK_OCTETS_MAX: usize = BACKUP_CHUNK_OCTETS as usize * 4;
-/// Largest object with metadata that is read from a backup, in octets: the list of the pieces of a database with
-/// a terabyte of metadata.
+/// Largest object with metadata that is read from a backup, in octets. It is enough for the list of pieces of
+/// a database with a terabyte of metadata.
 pub const BACKUP_BLOB_OCTETS: usize = 512 << 20;
 /// Octets of metadata that a backup reads at once.
 pub const BACKUP_PAGE_OCTETS: usize = 4 << 20;
@@ -578,8 +600,8 @@ pub const BACKUP_CONCURRENCY: usize = 4;
 pub const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 /// Copied objects after which an unfinished backup saves its progress.
 pub const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
-/// Snapshots after which a backup accepts that an object is missing. Garbage collection may delete an object that
-/// an older snapshot needs.
+/// Number of snapshots that a backup tries before it accepts that an object is missing. It tries again
+/// because garbage collection may delete an object that only an older snapshot needs.
 pub const BACKUP_SNAPSHOTS: u32 = 4;
 /// Pieces of metadata that an open backup keeps in memory.
 pub const BACKUP_CHUNKS_CACHED: u64 = 64;
@@ -592,30 +614,32 @@ pub const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
 
 // Standby.
 
-/// Objects that wait to be copied to a standby's own bucket, at most. Beyond it the standby compares everything again.
+/// Maximum objects queued for copying to a standby's own bucket. If the queue overflows, the standby compares
+/// all objects again.
 pub const STANDBY_QUEUE_OBJECTS: usize = if cfg!(test) { 8 } else { 10_000 };
-/// Those among them that a comparison has found. It waits until there are fewer.
+/// Maximum queued objects that a comparison has found. At this limit the comparison pauses until some are
+/// copied.
 pub const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
 /// Objects that a standby copies in parallel. Each takes up to [`BACKUP_WHOLE_OCTETS`] of memory.
 pub const STANDBY_CONCURRENCY: usize = 4;
 /// Interval at which a standby compares all objects.
 pub const STANDBY_COMPARE_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
-/// Interval at which it deletes the copies of objects that the primary region has deleted.
+/// Interval at which a standby deletes the copies of objects that the primary region has deleted.
 pub const STANDBY_DELETE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 50 } else { 10_000 });
-/// How long it waits before it repeats a failed comparison.
+/// How long a standby waits before it repeats a failed comparison.
 pub const STANDBY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval at which it announces itself to the node that packs bodies.
+/// Interval at which a standby announces itself to the node that packs bodies.
 pub const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 /// Random bodies that a rehearsal of a promotion reads.
 pub const REHEARSED_BODIES: usize = 50;
-/// Octets of decrypted bodies that it keeps in memory.
+/// Octets of decrypted bodies that a rehearsal keeps in memory.
 pub const REHEARSED_CACHE_OCTETS: u64 = 1 << 20;
 /// References to a body that a merge of regions reads, to find out whether the message was moved or copied.
 pub const MERGED_BODY_OWNERS: usize = 100;
-/// Messages with the same body that an account has, as far as they count as copies of one message.
+/// Maximum messages of an account with the same body that are listed as copies of one message.
 pub const COPIES_LISTED: usize = 1_000;
 /// How long an uploaded file that no message contains is kept at least (RFC 8620 §6 asks for an hour).
 pub const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);
 
-/// Findings of `sterna doctor` that can be accepted at a time. One transaction reads all of them.
+/// Maximum number of accepted findings of `sterna doctor`. One transaction reads all of them.
 pub const ACCEPTED_FINDINGS: usize = 5_000;

@@ -1,5 +1,5 @@
 //! Metrics of the storage layer. They are recorded through the facade `metrics`, which drops them if the
-//! process has no recorder. Labels have fixed values.
+//! process has no recorder. Each label has a fixed set of values.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ pub(crate) struct CacheRequests {
 }
 
 impl CacheRequests {
-    /// Creates the counters of the cache with this name. The recorder must be installed before.
+    /// Creates the counters of the cache with this name. The recorder must already be installed.
     pub(crate) fn new(cache: &'static str) -> Self {
         let requests = |result| counter!(CACHE_REQUESTS, "cache" => cache, "result" => result);
         Self { hits: requests("hit"), misses: requests("miss") }

@@ -1,5 +1,5 @@
-//! What this system has observed about mail and mail hosts of other domains, by day, until it is reported to them. The
-//! caller defines the content.
+//! Stores by day what this system has observed about the mail and mail hosts of other domains, until it is
+//! reported to those domains. The caller defines the content.
 
 use bytes::Bytes;
 
@@ -9,11 +9,12 @@ use crate::kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transact
 use crate::limits::OBSERVATION_DAYS;
 use crate::types::OperationId;
 
-/// What was observed. Part of stored keys, beside [`crate::reports::ReportKind`]: numbers never change.
+/// What was observed. The numbers are part of stored keys, in the same position as those of
+/// [`crate::reports::ReportKind`], so they must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Observed {
-    /// Messages that name a domain as their author's (DMARC).
+    /// Messages with the domain in their author's address (DMARC).
     Messages = 3,
     /// Connections to a domain's mail hosts (TLS).
     Connections = 4,
@@ -35,13 +36,13 @@ pub struct ObservationStore {
 }
 
 impl ObservationStore {
-    /// Uses this database.
+    /// Creates a store that uses this database.
     pub fn new(database: Database) -> Self {
         Self { database }
     }
 
     /// Adds observations about domains to those of the present day. Each content must be shorter than
-    /// [`crate::limits::VALUE_OCTETS`], and all together than a transaction.
+    /// [`crate::limits::VALUE_OCTETS`], and the whole batch must fit into one transaction.
     pub async fn add(&self, kind: Observed, batch: &[(String, Bytes)]) -> Result<()> {
         let ids: Vec<OperationId> = batch.iter().map(|_| OperationId::random()).collect();
         let add = async |tx: &mut Transaction| {
@@ -54,7 +55,8 @@ impl ObservationStore {
         self.database.run_idempotent(add).await
     }
 
-    /// Returns the next domain with observations of a past day. Pass the last one to get the one after it.
+    /// Returns the next domain with observations of a past day. Pass the previous result as `last` to
+    /// continue after it.
     pub async fn next_due(&self, kind: Observed, last: Option<&DueReport>) -> Result<Option<DueReport>> {
         let today = self.database.now().await?.day();
         let begin = last.map_or_else(|| prefix(kind), |last| range_of(kind, last).end);
@@ -102,7 +104,8 @@ fn writer(kind: Observed, day: u32) -> KeyWriter {
 }
 
 fn of_domain(kind: Observed, day: u32, domain: &str) -> KeyWriter {
-    // The octet ends the text: the random one after it could look like a part of it.
+    // The zero octet marks the end of the text. Without it, the first octet of the random id could be read as
+    // part of the text.
     writer(kind, day).text(domain).u8(0)
 }
 

@@ -35,7 +35,7 @@ pub struct PolicyCache {
 }
 
 impl PolicyCache {
-    /// Uses this database.
+    /// Creates a cache that uses this database.
     pub fn new(database: Database) -> Self {
         Self { database }
     }

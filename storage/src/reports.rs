@@ -1,5 +1,5 @@
-//! Reports of other mail systems about domains of this one, by the day on which they arrived. The caller defines their
-//! content.
+//! Stores the reports that other mail systems send about this system's domains, by the day on which they
+//! arrived. The caller defines their content.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::{Error, Result};
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-/// What a report is about. Part of stored keys: numbers never change.
+/// Subject of a report. The numbers are part of stored keys, so they must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ReportKind {
@@ -27,7 +27,7 @@ pub enum ReportKind {
 /// A stored report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredReport {
-    /// The domain that it is about.
+    /// The domain that the report covers.
     pub domain: DomainId,
     /// Its content.
     pub content: Bytes,
@@ -40,13 +40,13 @@ pub struct ReportStore {
 }
 
 impl ReportStore {
-    /// Uses this database.
+    /// Creates a store that uses this database.
     pub fn new(database: Database) -> Self {
         Self { database }
     }
 
-    /// Stores a report. One with the same id replaces that of the same day. `content` must be shorter than
-    /// [`crate::limits::VALUE_OCTETS`].
+    /// Stores a report. It replaces a report with the same id that arrived on the same day. `content` must be
+    /// shorter than [`crate::limits::VALUE_OCTETS`].
     pub async fn store(
         &self,
         kind: ReportKind,

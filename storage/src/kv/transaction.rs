@@ -44,12 +44,12 @@ impl Transaction {
         Self { engine, clock, commits, formats, overlay, commit, started: None, octets: 0, first_error: None }
     }
 
-    /// Returns whether stored data may have a form that this format introduced: whether every node reads it
-    /// that was not removed from the cluster, including stopped ones. Until then, during an upgrade, the
-    /// caller writes the earlier form, which all releases read. Once this was true, no node can go back to a
-    /// release that does not read the format.
+    /// Returns whether stored data may use a form that `format` introduced. That is allowed once every node
+    /// of the cluster can read the format; stopped nodes count, removed nodes do not. Until then, during an
+    /// upgrade, the caller writes the earlier form, which all releases read. Once this function has returned
+    /// true, no node can go back to a release that cannot read the format.
     ///
-    /// Nodes state the format that they read in the node list and in their heartbeats. With FoundationDB,
+    /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
     /// which has no node list, only running nodes count.
     pub fn may_write(&self, format: DataFormat) -> bool {
         self.formats.includes(format)
@@ -78,8 +78,8 @@ impl Transaction {
         self.read(key, true).await
     }
 
-    /// Returns the values of several keys in their order. They are read at the same time, because each read may be a
-    /// round trip to another node. `snapshot`: without read conflicts.
+    /// Returns the values of several keys in their order. They are read at the same time, because each read
+    /// may be a round trip to another node. If `snapshot` is true, no read conflicts are added.
     pub async fn get_many(&mut self, keys: &[Bytes], snapshot: bool) -> Result<Vec<Option<Bytes>>> {
         for key in keys {
             validation::check_key(key)?;

@@ -68,7 +68,7 @@ pub(crate) fn check_read(range: &KeyRange) -> Result<()> {
     check_end(&range.begin).and_then(|()| check_end(&range.end))
 }
 
-/// The end of a range may be the first key reserved for the engine.
+/// Checks a bound of a range. Unlike a key, a bound may equal the first key reserved for the engine.
 fn check_end(end: &[u8]) -> Result<()> {
     check_end_length(end)?;
     match end {

@@ -79,7 +79,8 @@ impl WatchRegistry {
         self.keys.lock().is_empty()
     }
 
-    /// Wakes all watchers, also those that do not wait yet: the engine closes, or its state was replaced.
+    /// Wakes all watchers, including those that have registered but are not waiting yet. Called when the
+    /// engine closes or its state was replaced.
     pub(crate) fn wake_all(&self) {
         self.wakes.fetch_add(1, Ordering::SeqCst);
         self.keys.lock().values().for_each(|changed| changed.notify_waiters());
@@ -101,7 +102,7 @@ impl WatchGuard {
 impl Drop for WatchGuard {
     fn drop(&mut self) {
         let mut keys = self.watches.keys.lock();
-        // Only this guard and the registry still hold it.
+        // Only this guard and the registry still hold the `Notify`, so the key has no other watcher.
         if Arc::strong_count(&self.changed) <= 2 {
             keys.remove(&self.key);
         }

@@ -6,7 +6,7 @@ use crate::types::ImportId;
 /// A message of another server.
 #[derive(Debug, Clone)]
 pub struct ImportedMessage {
-    /// Identifies the copy: if the account has imported it before, nothing is stored.
+    /// Identifies this copy of the message. If the account has imported the copy before, nothing is stored.
     pub copy: ImportId,
     /// Identifies the message at its source, so that [`MailStore::imported`] finds it without its text.
     pub source: ImportId,
@@ -23,6 +23,6 @@ pub enum ImportOutcome {
     Stored,
     /// It was imported before.
     Existed,
-    /// There is no such copy, and the text was not given.
+    /// The copy was not imported before, and the caller did not pass its text.
     TextNeeded,
 }

@@ -20,9 +20,9 @@ pub struct MailboxName(Box<str>);
 impl MailboxName {
     /// The hierarchy separator.
     pub const SEPARATOR: char = '/';
-    /// Below this level and an address, users see the mailboxes of another user.
+    /// Users see the mailboxes of another user below this level, followed by that user's address.
     pub const OTHER_USERS: &'static str = "Other Users";
-    /// The same for shared mailboxes, which belong to teams.
+    /// Like [`Self::OTHER_USERS`], for shared mailboxes, which belong to teams.
     pub const SHARED: &'static str = "Shared";
 
     /// INBOX, which every account has.
@@ -45,14 +45,16 @@ impl MailboxName {
         self.0.split(Self::SEPARATOR)
     }
 
-    /// Whether users see the mailbox of another account under this name. No account has one of its own there.
+    /// Whether this name is reserved for showing a mailbox of another account. An account cannot have its own
+    /// mailbox under such a name.
     pub fn is_in_other_account(&self) -> bool {
         let mut levels = self.levels();
         let is_root = levels.next().is_some_and(|root| [Self::OTHER_USERS, Self::SHARED].contains(&root));
         is_root && levels.next().is_some_and(|level| level.contains('@'))
     }
 
-    /// Returns the name as other users see it, below a prefix that ends in a separator. It may exceed the limits.
+    /// Returns the name as other users see it, below a prefix that ends in a separator. The result may exceed
+    /// the limits on length and levels.
     pub fn below(&self, prefix: &str) -> Self {
         Self(format!("{prefix}{}", self.0).into())
     }
@@ -67,13 +69,13 @@ impl MailboxName {
         self.0.match_indices(Self::SEPARATOR).map(|(at, _)| Self(self.0[..at].into()))
     }
 
-    /// Returns the name with composed characters (RFC 9051 §5.1), as new mailboxes are stored. Earlier releases
-    /// stored names as clients sent them.
+    /// Returns the name in Unicode form NFC (RFC 9051 §5.1), in which the names of new mailboxes are stored.
+    /// Earlier releases stored names as clients sent them.
     pub fn composed(&self) -> Self {
         Self(ComposingNormalizerBorrowed::new_nfc().normalize(&self.0).into())
     }
 
-    /// Returns the name with decomposed characters, as macOS writes it.
+    /// Returns the name in Unicode form NFD, as macOS writes it.
     pub(in crate::mailstore) fn decomposed(&self) -> Self {
         Self(DecomposingNormalizerBorrowed::new_nfd().normalize(&self.0).into())
     }

@@ -123,7 +123,7 @@ pub struct MessageMetadata {
     pub mailbox: MailboxId,
     /// UID in that mailbox.
     pub uid: Uid,
-    /// Flags; of an expunged message, the last ones.
+    /// Its flags. For an expunged message, the flags that it had when it was expunged.
     pub flags: Flags,
     /// MODSEQ of the last change.
     pub modseq: ModSeq,
@@ -144,8 +144,8 @@ pub struct MessageMetadata {
 pub enum MailboxTarget {
     /// INBOX.
     Inbox,
-    /// The first mailbox by name with that special use. If there is none, the one with the standard name,
-    /// which is created if necessary; INBOX for uses without a standard name.
+    /// The first mailbox by name with that special use. If there is none, the mailbox with the standard name
+    /// is used, and created if necessary. If the special use has no standard name, INBOX is used.
     SpecialUse(SpecialUse),
     /// The mailbox with that id; `NotFound` if it was deleted.
     Mailbox(MailboxId),
@@ -163,7 +163,7 @@ pub struct Delivery {
     pub target: MailboxTarget,
     /// The message.
     pub message: NewMessage,
-    /// Quota to enforce. For a message that the server has already accepted it has no limits.
+    /// Quota to enforce. It is unlimited for a message that the server has already accepted.
     pub limits: Quota,
 }
 

@@ -75,7 +75,7 @@ impl QuotaHeadroom {
         }
     }
 
-    /// Deducts octets. `OverQuota`, and no deduction, if the remaining quota is too small.
+    /// Deducts octets. If the remaining quota is too small, fails with `OverQuota` and deducts nothing.
     pub(super) fn reserve(&mut self, octets: u64) -> Result<()> {
         let left = |room: Option<u64>, whose: &'static str| match room {
             Some(room) if room < octets => Err(Error::OverQuota(whose.into())),

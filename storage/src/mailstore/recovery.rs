@@ -30,7 +30,8 @@ pub enum AccountAfterLoss {
 }
 
 impl MailStore {
-    /// Whether ids may have been lost that are not skipped yet. Until they are, no client may be served.
+    /// Returns whether a data loss has been recorded and the possibly lost ids have not been skipped yet. No
+    /// client may be served until they have been skipped.
     pub async fn has_lost_ids(&self) -> Result<bool> {
         let pending = async |tx: &mut Transaction| PendingSkip::of(tx, IdAllocator::Mail).await;
         Ok(self.inner.db.run(pending).await?.is_some())
@@ -51,12 +52,14 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns the number of the first data loss, after this many, of which it is recorded what the mailboxes contained.
+    /// Returns the number of the first data loss after the first `losses` ones for which the UIDNEXT of all
+    /// mailboxes was recorded.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }
 
-    /// Returns the first UID of a mailbox that may have been lost then: 1 if it was created later.
+    /// Returns the first UID of a mailbox that may have been lost in data loss number `loss`; 1 if the
+    /// mailbox was created later.
     pub(crate) async fn first_lost_uid(&self, loss: u64, mailbox: MailboxKey) -> Result<Uid> {
         at_loss::first_lost_uid(&mut self.inner.db.begin(), loss, mailbox).await
     }

@@ -25,10 +25,11 @@ use crate::types::{AccountId, DomainId, MailboxId, MailboxKey};
 pub struct MailStoreConfig {
     /// How long an expunged message is retained for restore.
     pub restore_window: Duration,
-    /// Maximum number of mailboxes with a view. At the limit, another one can be opened only if one is idle.
+    /// Maximum number of mailboxes with a view. At the limit, another mailbox can be opened only if an idle
+    /// view can be evicted.
     pub max_views: usize,
-    /// Memory limit for all views in octets, above which idle ones are evicted. A view takes 16 octets per
-    /// message and 2 KiB. Views in use by sessions stay.
+    /// Memory limit for all views in octets, above which idle ones are evicted. A view takes 2 KiB plus 16
+    /// octets per message. Views in use by sessions stay.
     pub view_cache_octets: u64,
     /// Whether no other node commits to the same store (engine `local`). Views then need not check the store
     /// for other commits.
@@ -37,7 +38,8 @@ pub struct MailStoreConfig {
     pub task_interval: Duration,
     /// Memory for opened parts of the search index, in octets.
     pub index_cache_octets: u64,
-    /// Returns whether a message with this summary has documents whose text only the search index has.
+    /// Returns whether a message with this summary contains documents, which can be searched only through the
+    /// search index.
     pub has_documents: fn(&[u8]) -> bool,
 }
 
@@ -128,7 +130,7 @@ impl MailStore {
         domain_octets(&mut self.inner.db.begin(), domain).await
     }
 
-    /// Returns `OverQuota` if `octets` more would exceed a limit. For the check at RCPT.
+    /// Returns `OverQuota` if `octets` more would exceed a limit. Used for the check at RCPT.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, account).await?;

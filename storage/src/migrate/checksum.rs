@@ -25,7 +25,7 @@ pub struct SubspaceChecksum {
     pub pairs: u64,
     /// Octets of keys and values.
     pub octets: u64,
-    /// BLAKE3 over all pairs in key order, with its length before each key and value.
+    /// BLAKE3 hash of all pairs in key order. Each key and each value is preceded by its length.
     pub hash: [u8; 32],
 }
 

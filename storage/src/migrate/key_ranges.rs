@@ -1,5 +1,5 @@
-//! Key ranges that a migration copies, and the database of each. Everything is copied except what only the
-//! old engine or its processes can use, so new kinds of keys are copied by default.
+//! Key ranges that a migration copies, and the database of each. Only keys that are specific to the old
+//! engine or its processes are skipped, so new kinds of keys are copied by default.
 
 use bytes::Bytes;
 
@@ -21,12 +21,12 @@ fn skipped_ranges() -> Vec<KeyRange> {
     // Heartbeats of processes that have ended. Their claims are copied, and taken over like those of any
     // stopped node.
     let heartbeats = KeyRange::prefix(&[subspace::NODE]);
-    // Ordered by versionstamps of the old engine, which mean nothing in the new one. Nothing reads it after a
-    // restart.
+    // The outbox is ordered by versionstamps of the old engine, which mean nothing in the new one. Nothing
+    // reads the outbox after a restart.
     let outbox = KeyRange::prefix(&[subspace::OUTBOX]);
     // The new nodes have created a cluster of their own.
     let cluster = KeyRange::prefix(&[subspace::CLUSTER]);
-    // Copied separately, in each database, while no process updates it.
+    // The store clock is copied separately, in each database, while no process updates it.
     let clock = KeyRange::prefix(&[subspace::CLOCK]);
     let marks = KeyRange::prefix(&[subspace::MIGRATION]);
     // The new installation makes backups of its own.
@@ -60,7 +60,7 @@ pub(crate) fn backed_up_ranges(role: DatabaseRole) -> Vec<KeyRange> {
     ranges
 }
 
-/// Splits the range where another database contains the keys.
+/// Splits the range into the parts that belong to the mail database and to the config database.
 fn by_keeper(range: KeyRange) -> impl Iterator<Item = (KeyRange, DatabaseRole)> {
     let directory = KeyRange::prefix(&[subspace::DIRECTORY]);
     let below = KeyRange::new(range.begin.clone(), range.end.clone().min(directory.begin.clone()));

@@ -51,7 +51,7 @@ pub(super) struct TargetMarker {
     pub(super) id: [u8; 16],
     /// Id of the latest run. Earlier runs must not write any more.
     pub(super) run: [u8; 16],
-    /// Id of the source's bucket owner, once it is known.
+    /// Id of the cluster that owns the source's bucket, once it is known.
     pub(super) source: Option<[u8; 16]>,
     /// Key at which the next run resumes; empty for the start.
     pub(super) next: Vec<u8>,
@@ -63,8 +63,9 @@ impl Record for TargetMarker {
     const VERSION: u8 = 1;
 }
 
-/// Returns whether the installation may serve, according to its mail database. A server asks before it
-/// serves, and again after its first heartbeat there, so that it never serves during a migration.
+/// Returns whether the installation may serve, according to its mail database. A server calls this before it
+/// starts serving, and again after its first heartbeat in that database, so that it never serves during a
+/// migration.
 pub async fn standing(db: &Database) -> Result<MigrationState> {
     db.run(async |tx| {
         if let Some(left) = left(tx).await? {
@@ -109,7 +110,8 @@ fn key(kind: u8) -> KeyWriter {
     KeyWriter::new(subspace::MIGRATION).u8(kind)
 }
 
-/// Records that an object was copied and read back. `name` appends the object's name to the key.
+/// Returns the key that records that an object was copied and read back. `name` appends the object's name to
+/// the key.
 pub(crate) fn copied_object(name: impl FnOnce(KeyWriter) -> KeyWriter) -> Bytes {
     name(key(OBJECT)).finish()
 }
@@ -118,7 +120,8 @@ pub(crate) fn copied_objects() -> KeyRange {
     KeyRange::prefix(&key(OBJECT).finish())
 }
 
-/// Id of an unfinished multipart upload. `name` appends the object's name to the key.
+/// Returns the key that holds the id of an unfinished multipart upload. `name` appends the object's name to
+/// the key.
 pub(crate) fn upload_of(name: impl FnOnce(KeyWriter) -> KeyWriter) -> Bytes {
     name(key(UPLOAD)).finish()
 }

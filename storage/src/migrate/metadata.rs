@@ -17,7 +17,7 @@ use crate::kv::key::subspace;
 use crate::kv::{Database, KeyRange, RangeOptions, Transaction, clock};
 use crate::{Error, Result, limits};
 
-/// Databases of an installation. If one contains everything, both are the same.
+/// Databases of an installation. If the installation has a single database, both fields refer to it.
 #[derive(Clone)]
 pub struct InstallationDatabases {
     /// Mailboxes, bodies and the queue.
@@ -177,8 +177,9 @@ impl MetadataMigration {
     }
 
     /// Writes a difference together with the progress. In a cluster the directory has a database of its own,
-    /// to which this process has exclusive access. Its difference is written there first; if the progress is
-    /// then not written, the next run finds no difference.
+    /// to which this process has exclusive access. A difference in the directory is written to that database
+    /// first. If writing the progress then fails, the next run compares the page again and finds no
+    /// difference.
     async fn note(&self, difference: Difference, keeper: Option<DatabaseRole>) -> Result<()> {
         let InstallationDatabases { mail, config } = &self.target;
         let is_apart = keeper == Some(DatabaseRole::Config) && !config.same_engine(mail);
@@ -241,7 +242,8 @@ impl MetadataMigration {
     }
 
     /// Marks the source durably as migrated to `to`: no server starts there from now on. `Invalid` if a
-    /// heartbeat has changed since `seen` was read; the same transaction compares them.
+    /// heartbeat has changed since `seen` was read; the heartbeats are compared in the transaction that
+    /// writes the marker.
     pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
         self.carry_clocks().await?;
         let mark = SourceMarker { filling: self.filling.id, to: to.to_owned() };
@@ -262,14 +264,14 @@ impl MetadataMigration {
         Side::Source.retry(leave).await
     }
 
-    /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Only to be called if
-    /// the source is a backup: [`MetadataMigration::retire_source`] does it too.
+    /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Call it only
+    /// if the source is a backup, because otherwise [`MetadataMigration::retire_source`] calls it.
     pub async fn carry_clocks(&self) -> Result<()> {
         let source = self.source()?;
         for (from, to) in [(&source.config, &self.target.config), (&source.mail, &self.target.mail)] {
             let read = async || from.run(async |tx| clock::read(tx).await).await;
-            // Without a store clock, ages are by the wall clock, with which the target's store clock starts
-            // too.
+            // If the source has no store clock, its ages refer to the wall clock. The target's store clock
+            // starts from the wall clock too, so nothing needs to be copied.
             let Some(shown) = Side::Source.retry(read).await? else { continue };
             let set = async || {
                 let run = to.run_idempotent(async |tx| {
@@ -283,8 +285,8 @@ impl MetadataMigration {
         Ok(())
     }
 
-    /// Allows the target to serve: the last step. With `has_moved_bodies`, the objects were copied to another
-    /// bucket, which has an ownership marker.
+    /// Allows the target to serve. This is the last step. `has_moved_bodies` means that the objects were
+    /// copied to another bucket, which has an ownership marker.
     pub async fn activate_target(&mut self, has_moved_bodies: bool) -> Result<()> {
         self.filling.is_whole = true;
         let finish = async || {
@@ -304,8 +306,8 @@ impl MetadataMigration {
         self.clean_up().await
     }
 
-    /// Deletes the records that only a running migration needs. Also to be called for [`ResumePoint::Done`],
-    /// since the earlier run may have been interrupted before this.
+    /// Deletes the records that only a running migration needs. Must also be called for
+    /// [`ResumePoint::Done`], since the earlier run may have been interrupted before its clean-up.
     pub async fn clean_up(&self) -> Result<()> {
         for range in [markers::copied_objects(), markers::uploads()] {
             Side::Target.retry(async || self.target.mail.clear_range_in_batches(range.clone()).await).await?;

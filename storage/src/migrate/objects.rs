@@ -1,6 +1,6 @@
 //! Copies all objects to another bucket. Each is copied in parts, read back and recorded in the target's
 //! metadata, so that an interrupted run can resume. Objects are immutable, so copying may start while servers
-//! still use the source. Nothing is deleted there.
+//! still use the source. Nothing is deleted in the source.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -84,10 +84,12 @@ impl Counters {
 }
 
 impl ObjectMigration {
-    /// Prepares copying from `source` to `target`. The database records progress. The owner is `None` while a
-    /// running server has exclusive access to the source's metadata; the target is then not marked yet.
+    /// Prepares copying from `source` to `target`. Progress is recorded in `progress_db`. `identity` is
+    /// `None` while a running server has exclusive access to the source's metadata; the target is then not
+    /// marked yet.
     pub fn new(source: Bucket, target: Bucket, progress_db: Database, identity: Option<Identity>) -> Self {
-        // If the source once had the marker and now lacks it, it is not mounted, or is another bucket.
+        // If the source once had the marker and now lacks it, the source is either not mounted or a different
+        // bucket.
         let known = identity.map(|Identity(claim)| claim).filter(|claim| claim.is_placed);
         let claimed =
             identity.map(|Identity(claim)| ExpectedOwner { is_placed: false, is_used: false, ..claim });
@@ -100,8 +102,8 @@ impl ObjectMigration {
         Self { copier, progress_db, identity }
     }
 
-    /// Checks that the target is usable, and marks it. With `is_new`, no earlier run has written there:
-    /// `Invalid` if it is not empty.
+    /// Checks that the target is usable, and marks it. `is_new` means that no earlier run has written to the
+    /// target. In that case it must be empty, or the call fails with `Invalid`.
     pub async fn prepare(&self, is_new: bool) -> Result<()> {
         if is_new {
             let held = self.stock(Side::Target).await?;
@@ -216,7 +218,7 @@ impl ObjectMigration {
     }
 
     /// Deletes from the target what an earlier run copied and the source no longer has. Sends no request if
-    /// as many objects are recorded as the source has.
+    /// the number of recorded objects equals `there`, the number of objects in the source.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
         let mut left = copied_objects();

@@ -48,7 +48,7 @@ impl Side {
         }
     }
 
-    /// Adds to the error which installation it concerns.
+    /// Adds the name of this installation to the error's text.
     pub(crate) fn label_error(self, error: Error) -> Error {
         match error {
             Error::DiskFull(text) => Error::DiskFull(format!("{self}: {text}").into()),

@@ -30,13 +30,14 @@ pub struct Claim {
 const FIRST_EPOCH: u64 = 1;
 
 impl Queue {
-    /// Claims at most `limit` entries that are due at `now`, plus those that an earlier call tried to claim
-    /// with unknown outcome, and those of [`Queue::note_unknown_claim`].
+    /// Claims at most `limit` entries that are due at `now`. Also returns the entries that an earlier call
+    /// tried to claim with an unknown outcome, and those passed to [`Queue::note_unknown_claim`].
     pub async fn claim_due(&self, now: Timestamp, limit: usize) -> Result<Vec<Claim>> {
         let mut claims = Vec::new();
         match self.claim_due_into(now, limit, &mut claims).await {
             Err(error) if claims.is_empty() => return Err(error),
-            // These entries are claimed already, so the caller must get them: no other worker takes them.
+            // These entries are claimed already, so no other worker will take them. Return them to the caller
+            // despite the error.
             Err(error) => {
                 tracing::warn!(%error, "claiming due entries failed, continuing with those claimed before")
             }
@@ -94,8 +95,8 @@ impl Queue {
         Ok(due.into_iter().filter(|id| !unreadable.contains(*id)).take(limit).collect())
     }
 
-    /// Claims the entries in `unknown_claims` and clears that list. It is kept if the outcome is unknown
-    /// again, or if the caller is cancelled.
+    /// Claims the entries in `unknown_claims` and clears that list. The list is kept if the outcome is
+    /// unknown again, or if the caller is cancelled.
     async fn claim(&self, horizon: &mut DueIndexCache, now: Timestamp) -> Result<Vec<Claim>> {
         let ids = &horizon.unknown_claims;
         if ids.is_empty() {
@@ -105,14 +106,15 @@ impl Queue {
         if !claims.as_ref().is_err_and(Error::is_temporary) {
             horizon.unknown_claims.clear();
         }
-        // Another node may have released an entry whose commit this one still looks for. It must get one claim.
+        // An entry in `late_entries` may have been released by another node and then claimed here in the
+        // normal way. Stop looking for it, or it would be claimed twice.
         let mut late = self.inner.late_entries.lock();
         claims.iter().flatten().for_each(|claim| late.found(claim.entry.id));
         drop(late);
         claims
     }
 
-    /// Claims the entries that [`Queue::put_claimed`] added after all.
+    /// Claims the entries whose [`Queue::put_claimed`] had an unknown outcome but was in fact committed.
     async fn claim_late_entries(&self, now: Timestamp, claims: &mut Vec<Claim>) -> Result<()> {
         let begun = Instant::now();
         loop {
@@ -130,7 +132,8 @@ impl Queue {
     async fn claim_all(&self, tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<Claim>> {
         let incarnation = self.inner.incarnation;
         if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
-            // Other nodes took this one for stopped and deleted its heartbeat. They must see it again.
+            // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write it again, so
+            // that they see that the node is running.
             beat(tx, incarnation);
         }
         let mut claims = Vec::new();
@@ -161,7 +164,7 @@ impl Queue {
     }
 
     /// Adds an entry as [`Queue::put`] does, but claimed by this node, for a caller that continues with it at
-    /// once. The transaction may be retried: each attempt writes the same. After the commit,
+    /// once. The transaction may be retried: each attempt writes the same data. After the commit,
     /// [`Queue::initial_claim`] returns the claim.
     pub async fn put_claimed(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         let incarnation = self.inner.incarnation;
@@ -174,8 +177,8 @@ impl Queue {
         entry::set_payload(tx, entry.id, &entry.payload, true)
     }
 
-    /// To be called if it is unknown whether [`Queue::put_claimed`] was committed. If it was, or is within
-    /// some minutes, [`Queue::claim_due`] returns the entry.
+    /// To be called if it is unknown whether [`Queue::put_claimed`] was committed. If it was committed, or is
+    /// committed within the next few minutes, [`Queue::claim_due`] returns the entry.
     pub fn note_unknown_claim(&self, id: QueueId) {
         self.inner.late_entries.lock().add(id, Instant::now());
     }

@@ -1,4 +1,4 @@
-//! Caches when entries are due, so that not every search reads all shards.
+//! Caches the due times of entries, so that a search for due entries need not read all shards.
 
 use super::entry::{self, SHARDS, SIGNALS};
 use super::unreadable::UnreadableEntries;
@@ -7,8 +7,8 @@ use crate::kv::{RangeOptions, Transaction};
 use crate::types::{QueueId, Timestamp};
 
 /// Due time of the first entry of each shard, as last read. Invariant: while the wake-up counters are
-/// unchanged, it is never later than the real one. It may be earlier, since removing an entry raises no
-/// counter.
+/// unchanged, the cached time is never later than the actual one. It may be earlier, since removing an entry
+/// raises no counter.
 #[derive(Default)]
 pub(super) struct DueIndexCache {
     signals: [Option<u64>; SIGNALS as usize],
@@ -63,7 +63,7 @@ impl DueIndexCache {
     }
 }
 
-/// Returns when the first readable entry of the shard is due that is neither claimed nor held.
+/// Returns the earliest due time among the shard's entries that are readable and neither claimed nor held.
 async fn first_due(
     tx: &mut Transaction,
     shard: u8,

@@ -1,5 +1,6 @@
-//! Stored form of an entry: a small header that changes with each claim, the payload in separate pieces that
-//! change only with it, and at most one index key, by due time or by claim.
+//! Stored form of an entry. It consists of a small header, which changes with each claim; the payload, in
+//! separate pieces that are rewritten only when the payload changes; and at most one index key, by due time
+//! or by claim.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,8 @@ use crate::limits::{QUEUE_PAYLOAD_OCTETS, QUEUE_PIECE_OCTETS};
 use crate::types::{BodyId, QueueId, Timestamp};
 use crate::{Error, Result};
 
-/// Shards of the due index. They spread entries with the same due time, and nodes start at different ones.
+/// Shards of the due index. They spread entries with the same due time, and each node starts its search at a
+/// different shard.
 pub(super) const SHARDS: u8 = 64;
 /// Number of counters that wake waiting workers.
 pub(super) const SIGNALS: u8 = 8;
@@ -187,8 +189,8 @@ pub(super) fn claim_of(key: &[u8]) -> Result<(Incarnation, QueueId)> {
     Ok((Incarnation(reader.fixed()?), QueueId(reader.fixed()?)))
 }
 
-/// Wake-up counter `number`. Rises when an entry becomes available (added, rescheduled or released) and its
-/// last id octet is `number` modulo [`SIGNALS`].
+/// Wake-up counter `number`. It is incremented when an entry becomes available (added, rescheduled or
+/// released) and the last octet of the entry's id, modulo [`SIGNALS`], equals `number`.
 pub(super) fn wakeup_key(number: u8) -> Bytes {
     KeyWriter::new(subspace::DUE).u8(SIGNAL).u8(number).finish()
 }
@@ -279,8 +281,8 @@ pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
     tx.clear_range(payload_keys(id));
 }
 
-/// Deletes an entry whose header cannot be decoded. Finds its index key by its id, and so reads all claims
-/// and the entry's shard.
+/// Deletes an entry whose header cannot be decoded. Without the header, its index key must be found by the
+/// id, so this reads all claims and the entry's shard.
 pub(super) async fn clear_unreadable(tx: &mut Transaction, id: QueueId) -> Result<()> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     for range in [shard(id.0[9] % SHARDS, None), all_claims()] {

@@ -1,6 +1,7 @@
-//! Heartbeats: each incarnation of a node changes its own regularly. If one is unchanged for long enough, on
-//! the observer's monotonic clock, its claims are taken over. No wall clock is involved. A node that was only
-//! slow notices the loss when it writes next.
+//! Heartbeats: each incarnation of a node regularly changes its own heartbeat. If a heartbeat stays unchanged
+//! for long enough, measured on the observer's monotonic clock, the claims of that incarnation are taken
+//! over. No wall clock is involved. A node that was only slow notices at its next write that it has lost its
+//! claims.
 //!
 //! A heartbeat also states the data format that its process reads.
 
@@ -25,8 +26,8 @@ pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
 /// there.
 const NUMBER_OCTETS: usize = 8;
 
-/// Changes the incarnation's heartbeat. The value is random, so that a node which was taken for stopped and
-/// continues never repeats an earlier one.
+/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value,
+/// even if it continues after other nodes have deleted its heartbeat.
 pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
     let mut value = rand::random::<[u8; NUMBER_OCTETS]>().to_vec();
     value.push(DataFormat::CURRENT.octet());

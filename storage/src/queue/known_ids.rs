@@ -1,5 +1,5 @@
-//! Queue ids that this installation is responsible for, recorded when data was lost and when queues are merged. By them
-//! the queue of a former primary region is merged without duplicates.
+//! Queue ids that this installation is responsible for, recorded when data was lost and when queues are
+//! merged. They allow the queue of a former primary region to be merged without duplicates.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -15,7 +15,8 @@ use crate::limits::{QUEUE_LISTED_BATCH, QUEUE_LISTED_OCTETS};
 use crate::types::QueueId;
 use crate::{Error, Result};
 
-/// Follows the subspace octet, as an id allocator's octet does in [`crate::kv::data_loss`].
+/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet of an id
+/// allocator.
 const QUEUE_IDS: u8 = b'q';
 
 fn key(id: QueueId) -> Bytes {
@@ -54,8 +55,8 @@ fn log_unreadable(id: QueueId, error: &Error) {
     tracing::error!(%id, %error, "queue entry cannot be read, skipping it");
 }
 
-/// Returns entries of a database that is not open as a queue, after the entry `after`, oldest first; none only at the
-/// end.
+/// Returns the entries after the entry `after`, oldest first, from a database that is not open as a queue. An
+/// empty result means that there are no more.
 pub(crate) async fn read_entries(
     tx: &mut Transaction,
     after: Option<QueueId>,

@@ -1,6 +1,7 @@
-//! Entries that this node may have added as claimed. Their commit may still take effect after a read that did
-//! not find them: a leader that gets its quorum back commits what it had in its log. No other worker takes such
-//! an entry, so this node looks for it for some minutes.
+//! Entries that this node may have added as already claimed, in a commit with an unknown result. Such a
+//! commit can take effect even after a read has not found the entry, because a leader that regains its quorum
+//! commits what is in its log. No other worker takes such an entry, so this node looks for it for some
+//! minutes.
 
 use tokio::time::Instant;
 
@@ -34,8 +35,8 @@ impl LateEntries {
         self.0.retain(|entry| entry.id != id);
     }
 
-    /// Records a look at `now` for the entries in `sought`. Forgets those that were found, and those whose
-    /// commit can no longer take effect.
+    /// Records that the entries in `sought` were looked for at `now`. Forgets those that were found, and
+    /// those whose commit can no longer take effect.
     pub(super) fn looked(&mut self, sought: &[QueueId], is_found: impl Fn(QueueId) -> bool, now: Instant) {
         self.0.retain_mut(|entry| {
             if !sought.contains(&entry.id) {

@@ -18,10 +18,11 @@ use crate::kv::{KeyRange, Transaction};
 use crate::types::{AccountId, Timestamp};
 use crate::{Error, Result};
 
-/// Time in which recipients are counted together, from the first one.
+/// Length of a counting period. A period begins with its first message.
 const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
-/// Messages of one account that may be committed at the same time without an exact count. One that is so small that this
-/// many of them are within the limit does not conflict with others.
+/// Number of messages of one account that may be committed concurrently without an exact count. A message
+/// adds no read conflict if this many messages with the same number of recipients would still be within the
+/// limit.
 const PARALLEL: u64 = 100;
 
 /// Recipients of one message, and how many its sender may have within a day.
@@ -39,7 +40,7 @@ pub struct SentRecipients {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SentRecord {
     since: Timestamp,
-    /// Those that are not in the counter.
+    /// Recipients that the counter does not include, such as those of the period's first message.
     recipients: u32,
 }
 
@@ -85,7 +86,7 @@ impl SentRecipients {
             }
             None => {
                 tx.add_read_conflict(KeyRange::key(&key));
-                // The counter of the last period.
+                // Delete the counter of the previous period.
                 tx.clear_range(KeyRange::prefix(&key));
                 tx.set(key, SentRecord { since: now, recipients: self.recipients }.encode());
             }
@@ -95,7 +96,7 @@ impl SentRecipients {
 }
 
 impl Queue {
-    /// Returns how long it takes until the recipients of an account are counted anew.
+    /// Returns the time until the account's counting period ends and its count is reset.
     pub async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
         let mut tx = self.inner.db.begin();
         let now = tx.now().await?;

@@ -36,7 +36,8 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            // Expires at the fourth check after the last heartbeat was seen: at most 25 seconds after it was written.
+            // The timeout expires at the fourth check after the last heartbeat was seen, which is at most 25
+            // seconds after that heartbeat was written.
             takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }
@@ -58,7 +59,8 @@ pub(super) struct Inner {
     pub(super) sightings: Mutex<HeartbeatHistory>,
     /// Shard at which the next search for due entries starts, so that every shard gets its turn.
     pub(super) next_shard: AtomicU8,
-    /// Also serializes claiming: concurrent claims of one node would only conflict.
+    /// Cached due times. The lock also serializes claiming, because concurrent claims of one node would only
+    /// conflict with each other.
     pub(super) horizon: tokio::sync::Mutex<DueIndexCache>,
     /// Watches of the wake-up counters that have not fired, by number.
     pub(super) wakeups: Mutex<BTreeMap<u8, Watch>>,
@@ -116,7 +118,7 @@ impl Queue {
 
     /// Adds an entry with a reference to its body. The transaction must also commit the body, or hold another
     /// reference to it. Once it commits, Sterna is responsible for the delivery (invariant I3,
-    /// docs/architecture.md). `TooLarge` if the payload is.
+    /// docs/architecture.md). `TooLarge` if the payload is too long.
     pub fn put(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         EntryHeader::of(entry).replace(tx, entry.id, None);
         self.inner.bodies.add_reference(tx, entry.body, Owner::Queue(entry.id));
@@ -201,8 +203,8 @@ impl Queue {
         self.change(id, due_now).await
     }
 
-    /// Replaces the entry's payload by what `rewrite` makes of it, and makes the entry due at `now`. One that is on hold
-    /// stays so. `NotFound` if there is no such entry, `Invalid` while a worker has claimed it.
+    /// Replaces the entry's payload with the result of `rewrite`, and makes the entry due at `now`. An entry
+    /// on hold stays on hold. `NotFound` if there is no such entry, `Invalid` while a worker has claimed it.
     pub async fn rewrite(
         &self,
         id: QueueId,
@@ -216,7 +218,8 @@ impl Queue {
             }
             let payload = rewrite(&entry::payload(tx, id).await?)?;
             entry::set_payload(tx, id, &payload, false)?;
-            // Written even if unchanged: a worker that claims the entry meanwhile must get a conflict.
+            // Write the header even if it is unchanged, so that a worker that claims the entry meanwhile gets
+            // a conflict.
             EntryHeader { due: before.due.min(now), ..before.clone() }.replace(tx, id, Some(&before));
             Ok(())
         });

@@ -52,7 +52,8 @@ impl Queue {
         });
         let (begun, outcome) = (clock(), beat.await);
         if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
-            // The store was unavailable, perhaps for the other nodes too: that time does not count against them.
+            // The store was unavailable, perhaps for the other nodes too, so that time must not count towards
+            // their takeover timeout.
             self.inner.sightings.lock().clear();
         }
         outcome?;
@@ -147,7 +148,8 @@ impl Queue {
         for (key, _) in &claims {
             let (_, id) = entry::claim_of(key)?;
             match free(tx, incarnation, id, key).await {
-                // Its claim stays. A node that can read the entry releases it later.
+                // The entry cannot be read, so its claim stays. A node that can read the entry releases the
+                // claim later.
                 Err(error @ Error::Corrupt(_)) => self.inner.unreadable.add(id, &error),
                 done => {
                     done?;

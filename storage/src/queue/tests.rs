@@ -330,7 +330,7 @@ async fn nodes_never_claim_same_entry() {
     assert_eq!(ids.len(), 100);
 }
 
-/// A claimed entry that no worker has would wait until its node stops.
+/// If such a claim were lost, the entry would stay claimed without a worker until its node stops.
 #[tokio::test]
 async fn claims_with_unknown_commit_are_recovered() {
     let engine = FaultyEngine::new(1);
@@ -399,7 +399,7 @@ async fn worker_keeps_watches_that_did_not_fire() {
     assert_eq!(engine.watches_set() - before, 8 + ENTRIES - 1);
 }
 
-/// Otherwise the claims that it makes then are taken from it while it delivers.
+/// If a node repeated a heartbeat, other nodes would take over its new claims while it is delivering them.
 #[tokio::test]
 async fn returned_node_never_repeats_heartbeat() {
     let house = Fixture::new().await;

@@ -18,7 +18,7 @@ impl UnreadableEntries {
     pub(super) fn add(&self, id: QueueId, error: &Error) {
         let mut entries = self.0.lock();
         if entries.len() >= QUEUE_UNREADABLE {
-            // Those still there are found and logged again.
+            // Entries that are still in the queue will be found and logged again.
             entries.clear();
         }
         if entries.insert(id) {

@@ -18,7 +18,7 @@ impl Queue {
     pub async fn wait_for_due(&self, now: Timestamp) -> Result<()> {
         let mut tx = self.inner.db.begin();
         // The watches are set before the index is read. Otherwise an entry added in between would be missed.
-        // Those of the last call that have not fired are still set.
+        // Watches from the previous call that have not fired are reused.
         let mut watches = std::mem::take(&mut *self.inner.wakeups.lock());
         watches.retain(|_, watch| watch.now_or_never().is_none());
         for number in 0..SIGNALS {
@@ -34,7 +34,7 @@ impl Queue {
         let wait = earliest.map_or(QUEUE_WAIT_MAX, |due| due.since(now)).min(QUEUE_WAIT_MAX);
         if wait > Duration::ZERO {
             let changes = watches.iter_mut().map(|(number, watch)| watch.map(|_| *number));
-            // The caller searches again in both cases.
+            // The caller searches again, whether a watch fired or the timeout expired.
             let fired = tokio::time::timeout(wait, select_all(changes)).await.map(|(number, ..)| number);
             if let Ok(number) = fired {
                 watches.remove(&number);

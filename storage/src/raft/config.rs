@@ -28,7 +28,8 @@ pub struct GroupConfig {
     pub log_retention_octets: u64,
     /// Maximum age of a read version.
     pub transaction_life: Duration,
-    /// First interval between scans for live values in a log segment that is kept only for large values.
+    /// Initial interval at which a log segment that is kept only for its large values is scanned for values
+    /// that are still live.
     pub value_look: Duration,
     /// Heartbeat and election timeouts.
     pub timing: ElectionTiming,
@@ -39,8 +40,8 @@ pub struct GroupConfig {
 pub struct ElectionTiming {
     /// Interval of the leader's heartbeats.
     pub heartbeat: Duration,
-    /// A follower without a heartbeat for `election_max`, and then for a random time between the two, starts
-    /// an election. Must exceed the longest stall of a disk.
+    /// A follower starts an election after it has received no heartbeat for `election_max` plus a random time
+    /// between `election_min` and `election_max`. `election_min` must exceed the longest stall of a disk.
     pub election_min: Duration,
     /// See [`ElectionTiming::election_min`].
     pub election_max: Duration,

@@ -24,13 +24,13 @@ impl Group {
         if self.is_closed.load(Ordering::Acquire) { Err(Error::Closed) } else { Ok(()) }
     }
 
-    /// Returns whether this member lagged recently: others are read then.
+    /// Returns whether this member lagged recently. If so, reads go to other voters.
     pub(super) fn lags(&self) -> bool {
         self.redirect_until.lock().is_some_and(|until| until > Instant::now())
     }
 
-    /// Waits until enough is applied here. `None` after a timeout: this member lags, and others are read for
-    /// `LAG_REDIRECT_TIME`.
+    /// Waits until this member's applied progress satisfies `is_enough`. Returns `None` after a timeout,
+    /// which means that this member lags. Reads then go to other voters for `LAG_REDIRECT_TIME`.
     pub(super) async fn wait_applied(
         &self,
         is_enough: impl FnMut(&AppliedProgress) -> bool,
@@ -138,7 +138,7 @@ impl Engine for Group {
         }
         match self.route.call_leader(&Request::Commit(commit), limits::COMMIT_TIMEOUT).await? {
             Response::Committed(committed) => {
-                // Watches and local reads on this node then see the commit.
+                // Wait until the commit is applied here, so that watches and local reads on this node see it.
                 if !self.wait_for_version(committed.version).await {
                     tracing::debug!("a commit is not visible here yet");
                 }

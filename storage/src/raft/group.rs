@@ -1,4 +1,4 @@
-//! A member's side of a replicated group. `open.rs` starts it; [`Group::close`] ends it in order.
+//! A member's side of a replicated group. `open.rs` starts it; [`Group::close`] shuts it down gracefully.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -39,11 +39,11 @@ pub struct Group {
     pub(super) remote: Arc<RemoteEngine>,
     pub(super) reads: Arc<Coalescer<u64>>,
     pub(super) reception: SnapshotReceiver,
-    /// Another folder is the group's member under this node's id.
+    /// Set if the group knows this node's id with a different folder.
     pub(super) is_superseded: AtomicBool,
-    /// Since when the log has entries that the disk does not confirm.
+    /// Time since which the disk has confirmed none of the log's pending entries.
     pub(super) disk_silent_since: Mutex<Option<Instant>>,
-    /// This member lags: until then others are read.
+    /// Set if this member lags. Until this time, reads go to other voters.
     pub(super) redirect_until: Mutex<Option<Instant>>,
     pub(super) is_closed: AtomicBool,
     /// Held during a membership change.
@@ -98,13 +98,14 @@ impl Group {
         self.identity.incarnation
     }
 
-    /// Returns whether the folder `incarnation` of a node has replaced an old copy, and the group has not taken
-    /// it in yet.
+    /// Returns whether the folder `incarnation` of a node has replaced an old copy and has not been added to
+    /// the group yet.
     pub fn awaits(&self, node: NodeId, incarnation: u64) -> bool {
         self.roster().known.get(&node.0).is_some_and(|known| has_replaced(*known, incarnation))
     }
 
-    /// Returns whether this folder is a member. While it replaces an old copy, that one is it.
+    /// Returns whether this folder is a member. A folder that replaces an old copy is not a member until the
+    /// group has added it in place of the old copy.
     pub fn is_member(&self) -> bool {
         self.is_in(&self.raft.metrics().borrow_watched().membership_config)
     }
@@ -121,7 +122,7 @@ impl Group {
     }
 
     /// Transfers the leadership, finishes commits in progress and closes the folder. If the caller stops
-    /// waiting, the next call or the drop continues.
+    /// waiting, the next call or the drop completes the shutdown.
     pub async fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
         let _closing = self.closing.lock().await;

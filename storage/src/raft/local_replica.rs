@@ -27,7 +27,7 @@ impl Group {
     /// Waits until a member that was just opened knows its group again. Returns whether its local replica can be read.
     pub async fn wait_readable(&self) -> bool {
         if self.log.last().is_none() {
-            // Nothing was ever copied here.
+            // The log is empty, so this member never received anything from its group.
             return false;
         }
         let is_member =
@@ -36,13 +36,14 @@ impl Group {
         known.is_ok() && self.check_readable().is_ok()
     }
 
-    /// Passes all writes that this member applies from now on to `observer`. Only the first one counts.
+    /// Passes all writes that this member applies from now on to `observer`. Only the first call has an
+    /// effect.
     pub(crate) fn observe(&self, observer: Arc<dyn ReplicaObserver>) {
         let _ = self.state.observer.set(observer);
     }
 
-    /// Starts writing what this member has applied to its tree's files. After a restart the local replica contains at
-    /// least that; later entries are in the log, and are applied once other members answer.
+    /// Starts writing what this member has applied to its tree's files. After a restart the local replica
+    /// contains at least this state; later entries are in the log, and are applied once other members answer.
     pub fn persist_replica(&self) {
         if self.check_readable().is_ok() {
             self.state.seal();

@@ -18,7 +18,7 @@
 //!   again once the cause is removed.
 //! - After the permanent loss of a majority, `inspect` and `force_single_voter` continue with one survivor.
 //! - [`ReplicaFolder`] replaces an old copy of a folder before the group is opened. [`Group::add_voter`] then
-//!   takes the node out of the group and in again.
+//!   removes the node from the group and adds it again.
 //!
 //! # Reading order
 //!
@@ -29,7 +29,7 @@
 //! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
 //! - Leader: `Proposer`, leader changes, health and loss. `LogRetention`, on every member.
 //! - The engines of `Group` and `RemoteEngine`, membership changes, status and quorum loss.
-//! - The whole: `Group`, closed through `Gate` and `OpenFolder`.
+//! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
 
 mod codec;
 mod config;

@@ -32,7 +32,8 @@ use crate::{Error, Result, durable_fs, limits, wal};
 impl Group {
     /// Opens the folder. The node takes part in the group once the members contact it. `Unavailable` if
     /// another process has opened the folder; `Invalid` if it belongs to another group or node; `Corrupt` if
-    /// durable data is lost: the node must not vote again and rejoins with an empty folder under a new id.
+    /// durable data is lost. In the last case the node must not vote again, and has to rejoin with an empty
+    /// folder under a new id.
     pub async fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> Result<Arc<Self>> {
         let log = wal::Config::new(config.path.join("log"));
         Self::open_with(config, transport, log).await

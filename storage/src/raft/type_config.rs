@@ -51,7 +51,7 @@ pub(crate) struct Proposal(pub(crate) Bytes);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ApplyOutcome {
     Applied,
-    /// The entry was appended in another term than it was resolved in.
+    /// The entry was appended in a different term than the one in which its conflicts were checked.
     Skipped,
 }
 
@@ -126,7 +126,7 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
     openraft::LogId { leader_id: CommittedLeaderIdOf::<Types>::new(term), index }
 }
 
-/// Returns the entry's index in the write-ahead log: openraft's begin with 0.
+/// Returns the entry's index in the write-ahead log, which counts from 1, whereas openraft counts from 0.
 pub(super) fn wal_index(id: &LogId) -> u64 {
     id.index + 1
 }

@@ -26,7 +26,7 @@ struct State {
     /// Free space in octets; `None` for unlimited.
     room: Option<u64>,
     fails_to_sync: bool,
-    /// The next write longer than this writes only so many octets and fails.
+    /// The next write that is longer than this writes only this many octets and then fails.
     cuts_write_at: Option<usize>,
     /// Number of operations until the disk fails for good.
     steps_left: Option<usize>,

@@ -1,10 +1,10 @@
-//! Simulated file that tracks what is durable. A power loss keeps a random part of the rest. The simulated
-//! disks of tests consist of such files.
+//! Simulated file that tracks what is durable. A power loss keeps a random part of the unsynced data. The
+//! simulated disks of tests consist of such files.
 //!
-//! - Each page (or, for torn pages, each sector) has its content of a random moment since the last sync,
-//!   independently of the others.
-//! - Changes of the length survive in order up to a random one, as with a journaling file system; data beyond
-//!   the resulting end is lost.
+//! - Each page (or, for torn pages, each sector) keeps the content that it had at a random moment since the
+//!   last sync, independently of the others.
+//! - A random prefix of the changes to the file's length survives, as with a journaling file system; data
+//!   beyond the resulting end is lost.
 //! - Data of a failed sync stays readable, but a power loss drops it, and no later sync writes it.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,8 @@ const PAGE_OCTETS: usize = 4096;
 pub struct SimulatedFile {
     /// Content that readers see.
     now: Vec<u8>,
-    /// Content on disk after a failed sync. `None`: `now` with the changes in `unsynced` undone.
+    /// Content on disk after a failed sync. If `None`, the disk holds `now` with the changes in `unsynced`
+    /// undone.
     durable: Option<Vec<u8>>,
     /// Changes since the last sync, oldest first, each with the content that it replaced.
     unsynced: Vec<(Change, Before)>,
@@ -153,8 +154,8 @@ impl SimulatedFile {
     pub fn lose_power(&mut self, loss: &PowerLoss, random: &mut StdRng) {
         let mut durable = self.take_durable();
         let changes = std::mem::take(&mut self.unsynced);
-        // Length changes before this one survive. Whether a write extends the file depends on the changes
-        // before it.
+        // Length changes before the position `until` survive. Whether a write extends the file depends on the
+        // changes before it.
         let until = random.random_range(0..=changes.len());
         let mut moments = BTreeMap::new();
         for (at, (change, _)) in changes.iter().enumerate() {

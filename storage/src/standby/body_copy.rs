@@ -29,9 +29,9 @@ const BEGUN: [u8; 32] = [0; 32];
 pub struct BodyCopyConfig {
     /// The primary region's bucket.
     pub source: Bucket,
-    /// The standby's own.
+    /// The standby's own bucket.
     pub target: Bucket,
-    /// Owner that the own bucket gets: see [`super::copy_owner`].
+    /// Owner with which the standby's bucket is marked: see [`super::copy_owner`].
     pub owner: [u8; 16],
     /// Database of this node alone, which records what was copied.
     pub records: Database,
@@ -42,7 +42,7 @@ pub struct BodyCopyConfig {
 /// The copy of all message bodies of a standby.
 pub struct BodyCopy {
     queue: Arc<CopyQueue>,
-    /// Read through the primary region: shows what it has deleted.
+    /// The metadata as read through the primary region. It shows which objects that region has deleted.
     metadata: Database,
     group: Arc<Group>,
     copier: RecordedCopier,
@@ -59,10 +59,10 @@ pub struct BodyCopy {
 /// How complete the copy is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodyCopyStatus {
-    /// How long ago the copy contained all objects that the replica of the metadata named; `None` until everything was
-    /// compared once since the start.
+    /// Time since the copy last contained all objects that the replica of the metadata named. `None` until
+    /// the first full comparison since the start has finished.
     pub age: Option<Duration>,
-    /// Objects that are not copied yet. During a comparison it has not found all of them.
+    /// Objects that are not copied yet. During a comparison the number may be too low.
     pub waiting_objects: u64,
     /// Objects copied since the start.
     pub copied_objects: u64,
@@ -71,8 +71,8 @@ pub struct BodyCopyStatus {
 }
 
 impl BodyCopy {
-    /// Follows the replica of `group`, the metadata of all mail, from now on. `metadata`: the same data, read through the
-    /// primary region.
+    /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
+    /// same data, read through the primary region.
     pub async fn open(group: Arc<Group>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
         let BodyCopyConfig { source, target, owner, records, octets_per_second } = config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
@@ -105,8 +105,8 @@ impl BodyCopy {
         }
     }
 
-    /// Copies and deletes objects, forever. Works without the metadata of the primary region, as long as its bucket
-    /// answers; only deletions wait for it.
+    /// Copies and deletes objects, forever. Copying needs only the primary region's bucket. Deletions also
+    /// need the primary region's metadata, and wait until it is available.
     pub async fn run(&self) {
         while let Err(error) = self.prepare().await {
             self.note_problem(&error);
@@ -120,14 +120,14 @@ impl BodyCopy {
         );
     }
 
-    /// Checks and marks the own bucket, and removes what an interrupted run has left.
+    /// Checks and marks the standby's bucket, and removes what an interrupted run has left.
     async fn prepare(&self) -> Result<()> {
         self.target.check().await?;
         self.copier.abort_uploads().await
     }
 
-    /// Lets packing in the primary region wait until this standby has copied each segment. Also after a failed copy: the
-    /// next one may succeed.
+    /// Announces this standby regularly, so that packing in the primary region waits until the standby has
+    /// copied each segment. Announcements continue after a failed copy, because the next copy may succeed.
     async fn announce(&self) {
         loop {
             let pause = match announce_standby(&self.metadata, self.node()).await {
@@ -281,8 +281,9 @@ impl BodyCopy {
         Ok(())
     }
 
-    /// Deletes the copy of an object that the metadata does not know any more. The replica alone does not decide: after a
-    /// restart it may be older than what it has named before. Only what it lacks is looked up in the primary region.
+    /// Deletes the copy of an object that the metadata does not know any more. The local replica is not
+    /// enough to decide this, because after a restart it may be older than it was when it named the object.
+    /// So an object that the replica lacks is also looked up in the primary region.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
         let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         if !is_recorded

@@ -26,14 +26,14 @@ pub(super) struct CopyQueue {
     waiting: Mutex<Waiting>,
     /// Wakes the task that copies.
     pub(super) added: Notify,
-    /// Wakes the task that compares: there is room again, or changes were missed.
+    /// Wakes the task that compares, when the queue has room again or changes were missed.
     pub(super) room: Notify,
 }
 
 #[derive(Default)]
 struct Waiting {
     objects: HashMap<ObjectName, WaitingObject>,
-    /// Number of those that a comparison has found.
+    /// Number of waiting objects that a comparison has found.
     backlog: usize,
     /// Segments that were copied while they were uploaded. The metadata does not name them yet.
     early: HashSet<ObjectName>,
@@ -41,16 +41,16 @@ struct Waiting {
     dropped: HashSet<ObjectName>,
     /// Since when changes were missed.
     missed_since: Option<Instant>,
-    /// Since when changes had been missed when the running comparison began.
+    /// Value of `missed_since` when the running comparison began.
     comparing_since: Option<Instant>,
 }
 
-/// How an object came into the queue, in the order in which they are copied.
+/// How an object came into the queue. Objects are copied in the order of these variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Origin {
     /// It is a segment that is being uploaded.
     Uploading,
-    /// The metadata names it since a moment ago.
+    /// A recent commit has named it in the metadata.
     Committed,
     /// A comparison has found it.
     Backlog,
@@ -146,7 +146,8 @@ impl CopyQueue {
     /// Removes a segment that was copied while it was uploaded.
     pub(super) fn early_done(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
-        // If the metadata names it by now, nothing would remove it from this list.
+        // Add it to `early` only if the metadata does not name it yet. Otherwise nothing would ever remove it
+        // from that list.
         let is_early = waiting.objects.get(&name).is_some_and(|object| object.origin == Origin::Uploading);
         if is_early && waiting.early.len() < STANDBY_QUEUE_OBJECTS {
             waiting.early.insert(name);
@@ -171,8 +172,8 @@ impl CopyQueue {
         }
     }
 
-    /// Does the same for an object that the primary region's bucket lacks, but gives it up after about a minute. The next
-    /// comparison tries it again.
+    /// Like [`Self::retry`], for an object that the primary region's bucket lacks. Gives up after about a
+    /// minute. The next comparison tries it again.
     pub(super) fn retry_missing(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
         if waiting.objects.get(&name).is_some_and(|object| object.backoff.is_at_max()) {
@@ -193,19 +194,20 @@ impl CopyQueue {
         self.waiting.lock().missed_since.is_some()
     }
 
-    /// To be called before everything is compared, again after a failure.
+    /// Must be called before each full comparison, including retries after a failure.
     pub(super) fn comparison_begins(&self) {
         let mut waiting = self.waiting.lock();
         let missed = waiting.missed_since.take();
         waiting.comparing_since = waiting.comparing_since.or(missed);
     }
 
-    /// All that the comparison has found is copied.
+    /// Records that all objects found by the comparison have been copied.
     pub(super) fn comparison_succeeded(&self) {
         self.waiting.lock().comparing_since = None;
     }
 
-    /// Returns how many objects wait that the metadata names, and the age of the oldest message in them.
+    /// Returns the number of waiting objects that the metadata names, and the age of the oldest message in
+    /// them.
     pub(super) fn state(&self) -> (usize, Option<Duration>) {
         let waiting = self.waiting.lock();
         let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);
@@ -221,7 +223,7 @@ impl Waiting {
         let is_packed = matches!(name, ObjectName::Segment(_)) && origin == Origin::Committed;
         let since = if is_packed { now.checked_sub(PACKED_AGE).unwrap_or(now) } else { now };
         match self.objects.get_mut(&name) {
-            // It need not wait for the end of its upload any more.
+            // The upload has ended, so the copy can be tried at once.
             Some(known) if known.origin == Origin::Uploading && origin == Origin::Committed => {
                 (known.octets, known.origin, known.since, known.retry_at) = (octets, origin, since, None);
             }
@@ -236,7 +238,7 @@ impl Waiting {
     }
 
     fn drop_object(&mut self, name: ObjectName) {
-        // The next comparison finds the others.
+        // Objects beyond the limit are found by the next comparison.
         if self.dropped.len() < STANDBY_QUEUE_OBJECTS {
             self.dropped.insert(name);
         }

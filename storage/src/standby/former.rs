@@ -1,4 +1,5 @@
-//! The stores of a former primary region, which has accepted mail alone after another region has taken over.
+//! The stores of a former primary region that kept accepting mail on its own after another region had taken
+//! over.
 
 use bytes::Bytes;
 
@@ -24,9 +25,9 @@ pub struct FormerPrimary {
 }
 
 impl FormerPrimary {
-    /// Opens the databases of the stopped node, and the bucket of its region. `now`: the mail of this installation.
-    /// `Invalid` if the two have not parted by a data loss, or if that was recovered by a release that did not record
-    /// what it had.
+    /// Opens the databases of the stopped node, and the bucket of its region. `now` is the mail store of this
+    /// installation. `Invalid` if no data loss separates the two, or if the release that recovered from the
+    /// loss did not record the state of the mailboxes.
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,
@@ -47,7 +48,7 @@ impl FormerPrimary {
         Ok(Self { directory: Directory::open(config).await?, mail, bodies, database, loss })
     }
 
-    /// Returns queued messages after `after`, oldest first; none only at the end.
+    /// Returns queued messages after `after`, oldest first. An empty result means that there are no more.
     pub async fn queued(&self, after: Option<QueueId>, limit: usize) -> Result<Vec<Entry>> {
         queue::read_entries(&mut self.database.begin(), after, limit).await
     }
@@ -58,7 +59,7 @@ impl FormerPrimary {
         reader.read_all(0..reader.len()).await
     }
 
-    /// Returns whether an operation had taken effect there.
+    /// Returns whether an operation had taken effect in the former primary region.
     pub async fn has_done(&self, operation: OperationId) -> Result<bool> {
         idempotency::is_done(&mut self.database.begin(), operation).await
     }

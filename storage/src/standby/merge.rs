@@ -1,5 +1,6 @@
-//! Merges the mail of an account that a former primary region has accepted alone into this installation, as new
-//! messages. Can be repeated: the transaction that adds a message also records its id.
+//! Merges into this installation the mail that a former primary region accepted for an account after the
+//! regions were separated. The mail is added as new messages. Can be repeated: the transaction that adds a
+//! message also records its id.
 
 use std::collections::HashMap;
 
@@ -33,25 +34,26 @@ pub struct AccountMerge<'a> {
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-/// What became of the messages that a mailbox has received alone.
+/// Result of the merge for the messages that a mailbox received only in the former primary region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MergedMailbox {
     /// Name of the mailbox in the former primary region.
     pub name: MailboxName,
     /// Messages that were merged, or would be.
     pub new: u64,
-    /// Messages that this installation has or had: merged before, moved or copied there, or arrived here too.
+    /// Messages that this installation has or had. They were merged before, or were only moved or copied in
+    /// the former primary region, or arrived here too.
     pub known: u64,
     /// Messages that cannot be read, or were refused.
     pub failed: u64,
 }
 
-/// Messages that have arrived here since the regions have parted, by date and size.
+/// Messages that have arrived here since the regions were separated, by date and size.
 type Arrivals = HashMap<(Timestamp, u64), Vec<(MailboxId, Uid)>>;
 
 impl AccountMerge<'_> {
-    /// Counts the messages that an account of the former primary region has received alone, for an account that does
-    /// not exist here.
+    /// Counts the messages that an account received only in the former primary region. Used for accounts that
+    /// do not exist in this installation.
     pub async fn count(&self, old: AccountId) -> Result<u64> {
         let mut count = 0;
         for mailbox in self.former.mail.mailboxes(old).await? {
@@ -97,7 +99,7 @@ impl AccountMerge<'_> {
         Ok(mailboxes)
     }
 
-    /// Returns the messages of a mailbox that this installation did not have when the regions parted.
+    /// Returns the messages of a mailbox that this installation did not have when the regions were separated.
     async fn received_alone(
         &self,
         account: AccountId,
@@ -107,7 +109,7 @@ impl AccountMerge<'_> {
         Ok(self.former.mail.records(account, mailbox, first..=Uid::MAX).map_ok(|(_, record)| record))
     }
 
-    /// Returns what has arrived here since then.
+    /// Returns the messages that have arrived in this installation since the regions were separated.
     async fn arrivals(&self, account: AccountId) -> Result<Arrivals> {
         let mut arrivals = Arrivals::new();
         for mailbox in self.mail.mailboxes(account).await? {
@@ -133,7 +135,8 @@ impl AccountMerge<'_> {
         let mut unknown = Vec::new();
         for (record, merged_before) in batch.iter().zip(self.mail.imported(account, &ids).await?) {
             if merged_before.is_some() {
-                // Its copy is among the arrivals, and must not be taken for that of another message.
+                // The merged copy is among the arrivals. Remove it, so that it is not mistaken for the copy
+                // of another message.
                 arrivals.get_mut(&(record.internal_date, record.size_octets)).and_then(Vec::pop);
             } else if !self.was_elsewhere(record).await?
                 && !self.has_arrived(record, account, arrivals).await?
@@ -144,12 +147,14 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
-    /// Returns whether the message was moved or copied there, from a mailbox or a queue that this installation knew.
+    /// Returns whether the message was only moved or copied in the former primary region, from a mailbox or a
+    /// queue that this installation knew.
     async fn was_elsewhere(&self, record: &MessageMetadata) -> Result<bool> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);
         }
-        // Here it may have been deleted since.
+        // This installation may have deleted the body since, so also check its references in the former
+        // primary region.
         let mut tx = self.former.database.begin();
         for owner in owners_of(&mut tx, record.body, Some(MERGED_BODY_OWNERS)).await? {
             if let Owner::Message { mailbox, uid } | Owner::Expunged { mailbox, uid } = owner
@@ -161,8 +166,8 @@ impl AccountMerge<'_> {
         Ok(false)
     }
 
-    /// Returns whether the same message has arrived here too: a backup region may have held it, and not have learned
-    /// that it was handed over.
+    /// Returns whether the same message has arrived here too. That happens if a backup region held the
+    /// message and never learned that its hand-over had succeeded.
     async fn has_arrived(
         &self,
         record: &MessageMetadata,
@@ -174,7 +179,7 @@ impl AccountMerge<'_> {
         };
         let text = match foreign_message::hash(&self.former.mail, record).await {
             Ok(text) => text,
-            // Counted when it is added.
+            // `add` counts the damaged message as failed.
             Err(error) if is_damage(&error) => return Ok(false),
             Err(error) => return Err(error),
         };
@@ -258,7 +263,7 @@ impl MergedMailbox {
     }
 }
 
-/// Returns as many messages as are added in one commit; none at the end.
+/// Returns as many messages as are added in one commit; an empty list at the end.
 async fn next_batch(
     records: &mut (impl Stream<Item = Result<MessageMetadata>> + Unpin),
 ) -> Result<Vec<MessageMetadata>> {
@@ -273,7 +278,8 @@ async fn next_batch(
     Ok(batch)
 }
 
-/// Returns the id by which the account records the message. All nodes of the former primary region have the same.
+/// Returns the id by which the account records the message. The id is the same whichever node of the former
+/// primary region is merged.
 fn merge_id(record: &MessageMetadata) -> ImportId {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 message of a former primary region");
     hasher.update(&record.account.0.to_be_bytes());
@@ -372,7 +378,7 @@ mod tests {
         south.add(&ann, inbox, "deleted").await;
         let moved = south.add(&ann, inbox, "moved").await;
 
-        // The regions part: north continues without the last commits of south.
+        // The regions are separated: north continues without the last commits of south.
         let north = Region::over(copy_of(&south.database).await, &folder.path().join("north")).await;
         south.add(&ann, inbox, "alone").await;
         south.add(&ann, inbox, "handed over").await;

@@ -13,11 +13,11 @@ use crate::types::Timestamp;
 pub struct MissingBodies {
     /// Objects with message bodies that the metadata names.
     pub objects: u64,
-    /// Those that are not copied.
+    /// Objects that are not copied yet.
     pub missing_objects: u64,
-    /// Messages in mailboxes with bodies in these.
+    /// Messages in mailboxes that have their bodies in the missing objects.
     pub messages: u64,
-    /// Queued messages with bodies in these.
+    /// Queued messages that have their bodies in the missing objects.
     pub queued: u64,
     /// When the oldest of the messages in mailboxes was received.
     pub oldest: Option<Timestamp>,

@@ -1,10 +1,10 @@
-//! The copy of all message bodies that a standby keeps in a bucket or folder of its own region, so that it can take over
-//! without the primary region's (`docs/decisions/0021`).
+//! The copy of all message bodies that a standby keeps in a bucket or folder of its own region, so that it
+//! can take over without the primary region's bucket (`docs/decisions/0021`).
 //!
-//! Reading order: `copy_queue` (objects to copy, from the node's replica of the metadata), `body_copy` (copies and
-//! deletes them), `missing` (messages that would lack their bodies now), `rehearsal` (opens everything on trial),
-//! `takeover` (the copy becomes the storage of bodies).
-//! After a promotion: `former` (the stores of the former primary region), `merge` (adds what it has accepted alone).
+//! Reading order: `copy_queue` (objects to copy, from the node's replica of the metadata), `body_copy`
+//! (copies and deletes them), `missing` (messages that would lack their bodies now), `rehearsal` (dry run of
+//! a promotion), `takeover` (the copy becomes the storage of bodies). After a promotion: `former` (the stores
+//! of the former primary region), `merge` (adds the mail that only that region has accepted).
 
 mod body_copy;
 mod copy_queue;

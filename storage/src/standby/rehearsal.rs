@@ -1,4 +1,5 @@
-//! Rehearses a promotion on a running standby: opens what the start after it would open, without changing anything.
+//! Rehearses a promotion on a running standby: opens the stores that the node would open after a promotion,
+//! without changing anything.
 
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ pub async fn rehearse(data: RehearsedData<'_>) -> Result<Rehearsal> {
     let bodies = BodyStore::open_copy(database.clone(), bucket, cluster_key, settings).await?;
     for _ in 0..REHEARSED_BODIES {
         let Some((id, object)) = body_after(&mut database.begin(), BodyId::random()).await? else { continue };
-        // The comparison counts those that are not copied.
+        // Skip bodies that are not copied yet, because `missing_bodies` has counted them.
         if let (Some(records), Some(object)) = (records, object)
             && !is_copied(records, object).await?
         {

@@ -4,8 +4,8 @@ use crate::bodies::objects::BucketOwnerId;
 use crate::kv::Database;
 use crate::{Result, bodies};
 
-/// Returns the owner that the bucket of a standby is marked with. It differs from that of the primary region's bucket, so
-/// that no node of either region uses the other's by mistake.
+/// Returns the owner that the bucket of a standby is marked with. It differs from that of the primary
+/// region's bucket, so that no node of either region uses the other region's bucket by mistake.
 pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 owner of a standby's bucket");
     hasher.update(&cluster);

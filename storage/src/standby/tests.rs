@@ -66,7 +66,7 @@ async fn open_bodies(db: &Database, bucket: Bucket) -> BodyStore {
 /// Opens the group and waits until it has a leader.
 async fn open_group(folder: &TempDir) -> (Arc<Group>, Database) {
     let group = Group::open(group_config(folder), Arc::new(Alone)).await.expect("opens");
-    // Fails if it exists.
+    // This fails if the group exists already.
     let _ = group.bootstrap(&[NODE]).await;
     let db = Database::new(group.clone());
     wait_for("a leader", async || db.begin().get(b"x").await.is_ok()).await;

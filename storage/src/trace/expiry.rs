@@ -68,7 +68,8 @@ impl TraceStore {
         Ok(stored)
     }
 
-    /// Clears the period. Its first key stays if steps were added meanwhile, so that they are deleted later.
+    /// Clears the period. If steps were added meanwhile, its `keys::written` key stays, so that a later run
+    /// finds and deletes them.
     async fn delete(&self, stored: &Stored) -> Result<()> {
         self.database.clear_range_in_batches(keys::steps_in(self.log, stored.period)).await?;
         self.database.clear_range_in_batches(keys::terms_in(self.log, stored.period)).await?;

@@ -37,7 +37,7 @@ pub(super) fn period_at(time: Timestamp) -> Period {
 pub(super) enum Log {
     /// Steps of messages.
     Trace,
-    /// Changes of administrators and users.
+    /// Changes made by administrators and users.
     Audit,
 }
 
@@ -74,7 +74,8 @@ pub(super) fn period_in(log: Log, key: &[u8]) -> Result<Period> {
     reader.u32()
 }
 
-/// Returns the key of some steps: `at` and `number` keep them in order, and apart from those of other nodes.
+/// Returns the key for a group of steps. `at` keeps the groups in order, and `number` keeps the key distinct
+/// from those of other nodes.
 pub(super) fn steps(log: Log, id: QueueId, at: Timestamp, number: u32) -> Bytes {
     let at = at.as_millis().max(0).cast_unsigned();
     log.key(STEPS, period_of(id)).fixed(&id.0).u64(at).u32(number).finish()

@@ -10,7 +10,7 @@ use crate::{Result, limits};
 /// What to look for. A message must match everything that is given.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Search {
-    /// Terms; the search follows the first one, so the rarest should come first.
+    /// Search terms. The search scans the index of the first term, so the rarest one should come first.
     pub terms: Vec<Term>,
     /// Earliest time of the queue id.
     pub since: Option<Timestamp>,
@@ -23,7 +23,7 @@ pub struct Search {
 /// One page of results.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Found {
-    /// The messages, newest first. May be empty although others follow.
+    /// The messages, newest first. May be empty even though further pages follow.
     pub messages: Vec<QueueId>,
     /// Where the next page begins ([`Search::before`]); `None` after the last one.
     pub next: Option<QueueId>,
@@ -44,7 +44,7 @@ impl TraceStore {
         let mut periods = self.periods().await?;
         periods.retain(|period| search.may_contain(*period));
         for period in periods.into_iter().rev() {
-            // Each period has its own transaction: some engines end long ones.
+            // Each period has its own transaction, because some engines abort long transactions.
             if let Some(last) = page.read(&mut self.database.begin(), period).await? {
                 return Ok(Found { messages: page.found, next: Some(last) });
             }
@@ -85,7 +85,8 @@ struct Page<'s> {
 }
 
 impl Page<'_> {
-    /// Adds the messages of one period. Returns the last one that was looked at if the page ends there.
+    /// Adds the messages of one period. If the page ends within the period, returns the last message that was
+    /// examined.
     async fn read(&mut self, tx: &mut Transaction, period: Period) -> Result<Option<QueueId>> {
         let all = match self.hashes.first() {
             Some(first) => keys::messages_with(self.log, *first, period),

@@ -8,7 +8,7 @@ use crate::types::{OperationId, QueueId, Timestamp};
 /// A step in the life of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// Wall clock.
+    /// Time of the step, by the wall clock.
     pub at: Timestamp,
     /// What has happened, in one word, such as `accepted`.
     pub name: String,
@@ -73,7 +73,7 @@ impl Term {
 }
 
 impl TracedSteps {
-    /// Returns about how much memory they take, in octets.
+    /// Estimates the memory that the steps and terms take, in octets.
     pub fn octets(&self) -> usize {
         let text = |(name, value): &(String, String)| 48 + name.len() + value.len();
         let steps = self.steps.iter().map(|step| 64 + step.details.iter().map(text).sum::<usize>());

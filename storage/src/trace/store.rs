@@ -23,12 +23,12 @@ struct Write {
 }
 
 impl TraceStore {
-    /// Uses this database.
+    /// Creates a store for the message trace in this database.
     pub fn new(database: Database) -> Self {
         Self { database, log: keys::Log::Trace }
     }
 
-    /// Uses this database for the audit log. Its steps are changes, each with an id of its own.
+    /// Creates a store for the audit log in this database. Its steps are changes, each with an id of its own.
     pub fn audit(database: Database) -> Self {
         Self { database, log: keys::Log::Audit }
     }
@@ -52,7 +52,8 @@ impl TraceStore {
             );
             *octets = writes.iter().map(|write| write.key.len() + write.value.len()).sum();
         }
-        // A repeated commit writes the same keys. Only the size may then be too large, which does no harm.
+        // A repeated commit writes the same keys. Only the period's size counter may then be too high, which
+        // does no harm.
         let add = self.database.run_idempotent(async |tx| {
             let now = tx.now().await?.as_millis().max(0).cast_unsigned();
             for (period, (writes, octets)) in &periods {
@@ -90,7 +91,7 @@ impl TraceStore {
     }
 }
 
-/// Merges what concerns the same message.
+/// Merges the entries of a batch that belong to the same message.
 fn merged(batch: Vec<TracedSteps>) -> BTreeMap<QueueId, TracedSteps> {
     let mut messages: BTreeMap<QueueId, TracedSteps> = BTreeMap::new();
     for traced in batch {

@@ -93,7 +93,7 @@ async fn periods_expire_by_age_and_size() {
     assert_eq!(trace.expire(keep).await.expect("works"), ExpiredPeriods { by_age: 1, by_size: 0 });
     assert!(matches!(trace.steps(old.id).await, Err(Error::NotFound(_))));
     assert_eq!(trace.search(&Search::default(), 9).await.expect("works").messages, [new.id]);
-    // The audit log is apart.
+    // The audit log is separate from the trace.
     let audit = TraceStore::audit(database.clone());
     assert_eq!(audit.search(&Search::default(), 9).await.expect("works").messages, []);
     audit.add(vec![new.clone()]).await.expect("added");

@@ -25,7 +25,7 @@ impl Backoff {
         Self { min_factor, ..self }
     }
 
-    /// Continues as after this many failures, for callers that count them anyway.
+    /// Sets the number of failures so far, for callers that count failures themselves.
     #[must_use]
     pub const fn after(self, failures: u32) -> Self {
         Self { failures, ..self }

@@ -1,11 +1,12 @@
-//! What an account has logged in with.
+//! Credentials with which an account can log in.
 
 use serde::{Deserialize, Serialize};
 
-/// The secret of a login. Stored: new variants need a new form of the records that contain it.
+/// The kind of secret used for a login. It is stored, so a new variant needs a new version of the records
+/// that contain it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Credential {
-    /// The account's own password, also one in LDAP or SQL.
+    /// The account's own password, including a password kept in LDAP or SQL.
     Password,
     /// The temporary password that an administrator has set.
     TemporaryPassword,

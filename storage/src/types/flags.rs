@@ -88,7 +88,7 @@ impl FlagMask {
     /// All flags.
     pub const ALL: Self = Self { system: SystemFlags(31), keywords: true };
 
-    /// Returns the flags that the mask has.
+    /// Returns those of `flags` that are in the mask.
     pub fn restrict(self, flags: &Flags) -> Flags {
         let system = flags.system.minus(flags.system.minus(self.system));
         Flags { system, keywords: if self.keywords { flags.keywords.clone() } else { BTreeSet::new() } }

@@ -77,7 +77,7 @@ impl fmt::Display for Uid {
     }
 }
 
-/// Id of an encrypted body: the milliseconds of its arrival, then 80 random bits. Unique without
+/// Id of an encrypted body: its arrival time in milliseconds, then 80 random bits. Unique without
 /// coordination. Bodies that arrive together are stored together, and read together.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BodyId(pub [u8; 16]);

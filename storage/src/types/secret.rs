@@ -14,7 +14,7 @@ impl<T: Zeroize> Secret<T> {
         Self(value)
     }
 
-    /// Returns the value. To be called only where it is used.
+    /// Returns the value. Call it only at the place where the secret is needed.
     pub fn expose(&self) -> &T {
         &self.0
     }

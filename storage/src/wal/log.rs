@@ -93,7 +93,7 @@ impl Log {
     /// Appends entries after the last one. `done` is called on the writer thread with the position of each
     /// payload once they are durable, and must not block. Results arrive in the order of the appends.
     /// `Overloaded` if the queue is full. `done` gets `Unavailable` or `DiskFull` if the write failed, and
-    /// `Unavailable` if an earlier append failed: nothing was changed.
+    /// `Unavailable` if an earlier append failed. In these cases the log is unchanged.
     pub fn append(
         &self,
         entries: Vec<Entry>,
@@ -107,8 +107,8 @@ impl Log {
         self.queue.push(Job::Truncate(index, Box::new(done)))
     }
 
-    /// Continues the log after an entry that it does not reach, durably. The skipped entries are part of a
-    /// snapshot.
+    /// Durably moves the end of the log forward to `index`, which is beyond its last entry. A snapshot covers
+    /// the skipped entries.
     pub fn reset_after(
         &self,
         index: u64,
@@ -191,9 +191,9 @@ impl Log {
         self.segments.read().list.iter().map(info).collect()
     }
 
-    /// Purges entries up to `index`, in whole files. Of these files, deletes those in `removable` (indexes of
-    /// first entries) and keeps the others for separated values until a later call. A file that was not
-    /// complete when the caller examined the log must not be in `removable`.
+    /// Purges entries up to `index`, in whole files. Deletes the purged files that are in `removable`, which
+    /// lists files by their first index. Keeps the other purged files for their separated values until a
+    /// later call. A file that was not complete when the caller examined the log must not be in `removable`.
     pub fn purge(&self, index: u64, removable: &BTreeSet<u64>) -> Result<()> {
         let removed = {
             let mut segments = self.segments.write();

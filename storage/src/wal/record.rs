@@ -12,11 +12,12 @@
 //! After a crash, the last record may be incomplete. Recovery cuts off such a torn tail, but must report
 //! damage to synced data. It distinguishes them as follows:
 //!
-//! - The damaged record had been synced if `synced` in any later record is greater than its offset. Octets in
-//!   a payload may look like a record, so a later record counts only if its index is possible there.
-//! - If no later record exists, the sectors decide. A torn write leaves out whole sectors, which then contain
-//!   zeros. So the record is a torn tail if one of its sectors contains only zeros; otherwise it is damaged.
-//!   The header has its own checksum, so that the record's length is known.
+//! - If `synced` in any later record is greater than the offset of the damaged record, the damaged record had
+//!   been synced. Octets in a payload may look like a record, so a later record counts only if its index is
+//!   possible at that position.
+//! - If no later record exists, recovery examines the record's sectors. A torn write leaves out whole
+//!   sectors, which then contain zeros. So the record is a torn tail if one of its sectors contains only
+//!   zeros; otherwise it is damaged. The header has its own checksum, so that the record's length is known.
 //! - One case is not detected: damage that fills a whole sector of the last record with zeros is taken for a
 //!   torn tail, until a later record or the sync marker of an idle writer is on disk.
 
@@ -111,8 +112,8 @@ pub fn write(out: &mut Vec<u8>, entry: &Entry, synced: u64) {
     out.extend_from_slice(&(entry.payload.len() as u32).to_le_bytes());
     out.extend_from_slice(&entry.index.to_le_bytes());
     out.extend_from_slice(&entry.term.to_le_bytes());
-    // Files are shorter than 4 GiB. In a longer one, the limited value would still be correct: at least that
-    // much is synced.
+    // Files are shorter than 4 GiB. In a longer one, the capped value would still be correct, because at
+    // least that much is synced.
     out.extend_from_slice(&u32::try_from(synced).unwrap_or(u32::MAX).to_le_bytes());
     let header_crc = crc32c::crc32c(&out[begin..][HEADER_CRC_OF]);
     out.extend_from_slice(&header_crc.to_le_bytes());

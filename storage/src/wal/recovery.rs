@@ -56,8 +56,8 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
     Ok(segments)
 }
 
-/// Recovers one segment. Rewrites unsynced records of the last segment: after a failed sync the kernel treats
-/// them as clean and would not write them. [`reopen_last`] then syncs them.
+/// Recovers one segment. Rewrites unsynced records of the last segment, because after a failed sync the
+/// kernel treats them as clean and would not write them. [`reopen_last`] then syncs them.
 fn recover(file: &Arc<dyn File>, first_index: u64, is_last: bool) -> Result<Recovered> {
     let mut octets = vec![0; file.length()? as usize];
     file.read_at(&mut octets, 0)?;
@@ -68,8 +68,8 @@ fn recover(file: &Arc<dyn File>, first_index: u64, is_last: bool) -> Result<Reco
     Ok(recovered)
 }
 
-/// Clears everything after the last record, durably, before anything is appended: old data must never be
-/// taken for an entry.
+/// Clears everything after the last record, durably, before anything is appended, so that old data is never
+/// mistaken for an entry.
 pub(super) fn reopen_last(
     system: &dyn FileSystem,
     folder: &Path,

@@ -85,8 +85,8 @@ pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recover
     Ok(recovered)
 }
 
-/// Handles a segment without a valid header: its creation was interrupted, unless a record in it states that
-/// something was synced.
+/// Handles a segment without a valid header. It is treated as an interrupted creation, unless a record in it
+/// states that something was synced.
 fn recover_without_header(
     octets: &[u8],
     first_index: u64,
@@ -110,11 +110,13 @@ fn was_synced(octets: &[u8], damaged: usize, next: u64) -> bool {
     let used = octets.iter().rposition(|octet| *octet != 0).map_or(0, |at| at + HEADER_OCTETS);
     let last = used.min(octets.len()).saturating_sub(HEADER_OCTETS);
     (damaged + 1..=last).any(|at| {
-        // Payloads contain text from outside, which may look like a record: its index must fit this place.
+        // Payloads contain text from outside, which may look like a record. So a record counts only if its
+        // index is possible at this position.
         let most = next + ((at - damaged) / HEADER_OCTETS) as u64;
         let fits = |header: &Header| header.index == SYNC_MARKER || (next..=most).contains(&header.index);
         let candidate = Header::read(&octets[at..]).filter(|header| header.synced > damaged as u64);
-        // Cheap checks before the checksum: the synced part always ends before the record that states it.
+        // Do the cheap checks before the checksum. A valid record's `synced` is never greater than its own
+        // offset.
         candidate.is_some_and(|header| {
             header.synced <= at as u64 && fits(&header) && whole(&header, &octets[at..])
         })

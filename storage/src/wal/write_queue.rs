@@ -17,7 +17,7 @@ pub(super) enum Job {
     Append(Vec<Entry>, Callback<Vec<Position>>),
     /// Removes all entries after this index.
     Truncate(u64, Callback<()>),
-    /// Continues the log after this index and term, which it does not reach.
+    /// Moves the end of the log forward to this index and term, which are beyond its last entry.
     SkipTo(u64, u64, Callback<()>),
     /// Stops the thread.
     Close,

@@ -69,8 +69,8 @@ impl Writer {
                     Job::Append(entries, done) => match self.append(&entries) {
                         Ok(positions) => self.written.push(UnsyncedAppend { positions, done }),
                         Err(error) => {
-                            // Results arrive in append order, so earlier appends are synced first. They get
-                            // the result of that sync themselves.
+                            // Results arrive in append order, so earlier appends are synced first. The result
+                            // of that sync goes to their callbacks, so it is ignored here.
                             let _ = self.sync();
                             done(Err(error));
                         }
@@ -117,7 +117,7 @@ impl Writer {
     }
 
     /// Writes a sync marker after the last entry, so that later damage to that entry is not taken for a torn
-    /// tail. It needs no sync.
+    /// tail. The marker itself is not synced.
     fn write_sync_marker(&mut self) {
         let Some(current) = self.current.as_mut().filter(|current| current.needs_sync_marker) else { return };
         current.needs_sync_marker = false;
@@ -185,8 +185,9 @@ impl Writer {
             current.end + octets <= current.allocated || current.first_index == next_index
         });
         if !fits {
-            // Sync this file before the next one exists. Append nothing more to it, even if creating the next
-            // one fails: the next file may reappear after a power loss, and must then follow the last entry.
+            // Sync this file before the next one is created. Append nothing more to this file even if
+            // creating the next one fails, because the next file may reappear after a power loss, and its
+            // first index must then follow the last entry.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);
@@ -272,8 +273,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Creates a file whose first index does not follow the last entry. If that fails, removes it durably: if
-    /// it reappeared after a power loss, there would be a gap in the log.
+    /// Creates a file whose first index does not follow the last entry. If that fails, removes it durably,
+    /// because the log would have a gap if the file reappeared after a power loss.
     fn create_after_gap(&mut self, first_index: u64) -> Result<ActiveSegment> {
         create(&*self.files, &self.folder, first_index, self.segment_octets).or_else(|error| {
             let removed = match self.files.remove(&segment::path(&self.folder, first_index)) {

@@ -25,11 +25,12 @@ struct FaultPlan {
     turns: u32,
     // Percentage of commits that end with `CommitUnknown`.
     unknown_percent: u32,
-    // Percentage of those that are not carried out.
+    // Percentage of the `CommitUnknown` commits that are not carried out.
     lost_percent: u32,
     // Scripted outcomes of the next commits. Later ones are random.
     next: VecDeque<CommitFault>,
-    // Transactions that cannot begin after each scripted commit; in `failing` those still to come.
+    // Number of transactions that fail to begin after each scripted commit. `failing` counts the failures
+    // that remain in the current outage.
     away: u32,
     failing: u32,
 }
@@ -37,7 +38,7 @@ struct FaultPlan {
 #[derive(Clone, Copy)]
 pub(crate) enum CommitFault {
     Told,
-    // `CommitUnknown`; `done`: whether the commit was carried out.
+    // The commit ends with `CommitUnknown`. `done` says whether it was carried out.
     Unknown { done: bool },
 }
 
@@ -55,8 +56,8 @@ impl FaultyEngine {
         self.whims.lock().turns = turns;
     }
 
-    /// From now on this percentage of commits ends with `CommitUnknown`; of those, the second percentage is
-    /// not carried out.
+    /// From now on `in_a_hundred` percent of all commits end with `CommitUnknown`, and `lost_in_a_hundred`
+    /// percent of these commits are not carried out.
     pub(crate) fn set_unknown_rate(&self, in_a_hundred: u32, lost_in_a_hundred: u32) {
         let mut whims = self.whims.lock();
         (whims.unknown_percent, whims.lost_percent) = (in_a_hundred, lost_in_a_hundred);

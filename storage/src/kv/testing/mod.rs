@@ -1,4 +1,5 @@
-//! Engines for tests: a hook before each call, and seeded faults. A store clock that can be set ahead.
+//! Test support: an engine with a hook before each call, an engine with seeded faults, and a way to set the
+//! store clock ahead.
 
 #[cfg(any(test, feature = "faults"))]
 mod advance_clock;

@@ -137,7 +137,7 @@ pub(in crate::mailstore) fn decode(
     if !from.is_empty() {
         return Err(varint::corrupt());
     }
-    // A run ends where one of the three columns begins a new one.
+    // A `Run` ends wherever any of the three columns begins a new run.
     let mut runs = Vec::with_capacity(uids.len().max(steps.len()).max(flags.len()));
     let (mut at, mut modseq) = ([0; 3], 0u64);
     while let (Some((uid, a)), Some((step, b)), Some((set, c))) =

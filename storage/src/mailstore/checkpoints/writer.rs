@@ -38,7 +38,7 @@ impl MailStore {
         };
         match renewed {
             Ok(()) => {}
-            // Deleted meanwhile: the purge of the mailbox removes the checkpoint too.
+            // The mailbox was deleted meanwhile. Its purge removes the checkpoint too.
             Err(Error::NotFound(_)) => {}
             Err(Error::Exists(_)) => return Ok(false),
             Err(error) => return Err(error),
@@ -79,7 +79,8 @@ impl MailStore {
             let head = steps.peek().is_none().then_some(&head);
             let write = async |tx: &mut Transaction| {
                 check_still_current(tx, mailbox, known.as_ref()).await?;
-                // Two concurrent writers would leave blocks of both under the header of one.
+                // With two concurrent writers, the checkpoint could contain blocks of both but the header of
+                // only one.
                 match tx.get(&writer).await? {
                     found if !is_first && found.as_ref() != Some(&mark) => return Err(taken()),
                     _ if head.is_some() => tx.clear(writer.clone()),
@@ -123,8 +124,8 @@ fn is_due(head: Option<&[u8]>, counters: Counters) -> bool {
     behind >= wanted.clamp(1, CHECKPOINT_BEHIND_COMMITS)
 }
 
-// Fails if the mailbox or account was deleted, or another node wrote the checkpoint. Read with a conflict, so
-// that this holds until the commit.
+// Fails if the mailbox or account was deleted, or another node wrote the checkpoint. Reads with a conflict,
+// so that the result stays valid until the commit.
 async fn check_still_current(tx: &mut Transaction, mailbox: MailboxKey, known: Option<&Bytes>) -> Result<()> {
     read_account(tx, mailbox.account).await?;
     let record = tx.get(&keys::mailbox(mailbox)).await?;

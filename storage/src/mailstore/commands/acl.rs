@@ -45,19 +45,19 @@ impl MailStore {
         }
     }
 
-    /// Returns a number that changes with each access control list of the account.
+    /// Returns a number that changes whenever an access control list of the account changes.
     pub async fn acl_revision(&self, account: AccountId) -> Result<u64> {
         let value = self.inner.db.begin().get_snapshot(&keys::acl_revision(account)).await?;
         Ok(value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes))
     }
 
-    /// Returns a future that completes when that number has changed, or may have.
+    /// Returns a future that completes when the result of [`Self::acl_revision`] has changed, or may have.
     pub async fn watch_acls(&self, account: AccountId) -> Result<Watch> {
         self.inner.db.begin().watch(&keys::acl_revision(account)).await
     }
 
-    /// Returns the access control list that holds for the mailbox with that name, or that of the whole account.
-    /// `NotFound` if the mailbox does not exist.
+    /// Returns the access control list that applies to the named mailbox, or without a name the list of the
+    /// whole account. `NotFound` if the mailbox does not exist.
     pub async fn acl(&self, account: AccountId, name: Option<&MailboxName>) -> Result<Acl> {
         let mut tx = self.inner.db.begin();
         match name {
@@ -72,8 +72,8 @@ impl MailStore {
         }
     }
 
-    /// Changes one entry of a mailbox's access control list. A mailbox without one first gets a copy of the list that it
-    /// inherits. `NotFound`, `TooLarge`.
+    /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
+    /// copy of the list that it inherits. `NotFound`, `TooLarge`.
     pub async fn change_acl(
         &self,
         account: AccountId,
@@ -149,7 +149,7 @@ impl MailStore {
                 let Some(mut acl) = own_acl(tx, mailbox).await? else { return Ok(0) };
                 let before = acl.entries().len();
                 deleted.iter().for_each(|grantee| acl.forget(*grantee));
-                // Without a list there is nothing in the index, so all of it is written.
+                // Removing the list first makes the second call write all of its index entries again.
                 write_acl(tx, domain, mailbox, None).await?;
                 write_acl(tx, domain, mailbox, Some(&acl)).await?;
                 Ok(before - acl.entries().len())
@@ -165,7 +165,7 @@ impl MailStore {
         lists.iter().map(|(key, _)| keys::acl_mailbox(key)).collect()
     }
 
-    /// Returns the user in relation to the account.
+    /// Returns a [`User`], which also says whether `user` is in the same domain as `account`.
     pub(in crate::mailstore) async fn user(
         &self,
         tx: &mut Transaction,

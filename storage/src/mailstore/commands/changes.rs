@@ -21,8 +21,8 @@ pub struct ChangedRange {
 }
 
 impl MailStore {
-    /// Returns what has changed after `since`, by MODSEQ and then by UID. `None` if the change log does not reach
-    /// back that far, or data was lost after it. `NotFound` if the mailbox does not exist.
+    /// Returns what has changed after `since`, by MODSEQ and then by UID. `None` if the change log does not
+    /// reach back that far, or if data was lost after `since`. `NotFound` if the mailbox does not exist.
     pub async fn changes(
         &self,
         account: AccountId,

@@ -31,7 +31,7 @@ pub struct CopyUid {
     pub source: Vec<Uid>,
     /// UIDs in the target mailbox, in the same order.
     pub target: Vec<Uid>,
-    /// The target was deleted, or was INBOX and renamed, before all messages were moved.
+    /// Whether the target was deleted before all messages were moved. Renaming INBOX counts as deleting it.
     pub target_deleted: bool,
 }
 
@@ -59,8 +59,8 @@ impl MailStore {
         self.copy_to(from, CopyTarget { mailbox, flags: FlagMask::ALL, limits }, uids).await
     }
 
-    /// The same to a mailbox that may belong to another account. `TooLarge` also if too much is copied to an account of
-    /// another domain at once.
+    /// Like [`Self::copy`], but the target mailbox may belong to another account. Also fails with `TooLarge`
+    /// if too much is copied at once to an account of another domain.
     pub async fn copy_to(&self, from: MailboxKey, to: CopyTarget, uids: &UidSet) -> Result<CopyUid> {
         let last = self.status(from.account, from.mailbox).await?.uid_next - 1;
         let pick = MessageCursor::new(from, uids, last);
@@ -108,7 +108,7 @@ impl MailStore {
         Ok((copied, edit.finish(tx, domain).into_iter().collect()))
     }
 
-    /// Adds a message that shares the body of another one. `save_date` is that of the copy.
+    /// Adds a message that shares the body of another one. The copy gets `save_date` as its save date.
     pub(super) async fn copy_one(
         &self,
         tx: &mut Transaction,
@@ -186,8 +186,8 @@ impl MailStore {
         self.move_to(from, to, uids).await
     }
 
-    /// The same to a mailbox that may belong to another account, which has its own quota: `OverQuota` before the first message
-    /// is moved.
+    /// Like [`Self::move_messages`], but the target mailbox may belong to another account. If the messages
+    /// exceed that account's quota, the call fails with `OverQuota` before the first message is moved.
     pub async fn move_to(&self, from: MailboxKey, mut to: CopyTarget, uids: &UidSet) -> Result<CopyUid> {
         let last = self.status(from.account, from.mailbox).await?.uid_next - 1;
         let uid_validity = self.status(to.mailbox.account, to.mailbox.mailbox).await?.uid_validity;
@@ -196,7 +196,7 @@ impl MailStore {
         let mut pick = Some(MessageCursor::new(from, uids, last));
         let is_in_domain = self.have_same_domain(from.account, to.mailbox.account).await?;
         if is_in_domain {
-            // The domain uses as much as before.
+            // A move within a domain does not change the domain's usage.
             to.limits.domain_octets = None;
         }
         if from.account != to.mailbox.account && to.limits != Quota::default() {
@@ -227,7 +227,8 @@ impl MailStore {
     async fn check_room(&self, mut pick: Option<MessageCursor<'_>>, to: CopyTarget) -> Result<()> {
         let mut octets = 0;
         while let Some(next) = pick {
-            // One transaction for each batch: reading a large mailbox can take longer than a transaction may.
+            // Each batch has its own transaction, because reading a large mailbox can exceed a transaction's
+            // lifetime.
             let (messages, rest) = next.read(&mut self.inner.db.begin(), BATCH_MESSAGES, true).await?;
             for (_, value) in messages {
                 octets += StoredMessage::decode(&value)?.size_octets;

@@ -26,7 +26,8 @@ struct Resealed {
 }
 
 impl MailStore {
-    /// Copies all messages at once. `TooLarge` if their bodies take too much memory until then.
+    /// Copies all messages at once. `TooLarge` if their bodies, which are held until the commit, take too
+    /// much memory.
     pub(super) async fn copy_resealed(&self, pick: MessageCursor<'_>, to: CopyTarget) -> Result<CopyUid> {
         let (mut resealed, mut held, mut pick) = (Vec::new(), 0, Some(pick));
         while let Some(next) = pick {
@@ -45,7 +46,8 @@ impl MailStore {
         Ok(CopyUid { uid_validity, source, target, target_deleted: false })
     }
 
-    /// Moves the messages in batches and adds them to `moved`, which has the target's UIDVALIDITY.
+    /// Moves the messages in batches and adds them to `moved`, which must already contain the target's
+    /// UIDVALIDITY.
     pub(super) async fn move_resealed(
         &self,
         mut pick: Option<MessageCursor<'_>>,

@@ -17,7 +17,7 @@ impl MailStore {
         let mut counted = Vec::with_capacity(mailboxes.len());
         for mailbox in mailboxes {
             let key = keys::counters(MailboxKey { account, mailbox: mailbox.id });
-            // One that was deleted in between has none.
+            // A mailbox that was deleted since the listing has no counters.
             if let Some(value) = tx.get_snapshot(&key).await? {
                 counted.push((mailbox, CountersRecord::decode(&value)?.counters));
             }

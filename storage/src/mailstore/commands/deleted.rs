@@ -44,7 +44,7 @@ pub struct DeletedMail {
 pub struct DeletedMessage {
     /// When it was deleted, by the store clock.
     pub at: Timestamp,
-    /// What it was then. [`MailStore::read`] opens it.
+    /// Its metadata at the time of deletion. Pass it to [`MailStore::read`] to open the message.
     pub record: MessageMetadata,
 }
 
@@ -89,7 +89,8 @@ impl MailStore {
         Ok(found)
     }
 
-    /// Streams the messages of a mailbox that can be restored, in the order of their UIDs, beginning behind `after`.
+    /// Streams the messages of a mailbox that can be restored, in the order of their UIDs, starting after the
+    /// UID `after`.
     pub fn deleted_messages(
         &self,
         mailbox: MailboxKey,
@@ -120,8 +121,9 @@ impl MailStore {
         pages.try_flatten()
     }
 
-    /// Prepares a restore, and returns the name of the mailbox. All messages of a deleted one
-    /// are listed from then on. `NotFound` if it never existed, or was purged.
+    /// Prepares a restore, and returns the name of the mailbox. If the mailbox itself was deleted, first
+    /// empties it, so that all its messages are listed. `NotFound` if the mailbox never existed or was
+    /// purged.
     pub async fn begin_restore(&self, mailbox: MailboxKey) -> Result<MailboxName> {
         let record = self.retained_mailbox(mailbox).await?;
         let task = DeferredTask::Drain { mailbox };
@@ -131,9 +133,9 @@ impl MailStore {
         Ok(record.name)
     }
 
-    /// Adds deleted messages to a mailbox of the same account, with new UIDs, their dates, and their flags except for
-    /// `\Deleted`. Each is restored once, so the call can be repeated after an error. Returns the number of restored
-    /// ones. `NotFound` (target), `OverQuota`.
+    /// Adds deleted messages to a mailbox of the same account, with new UIDs. They keep their dates and all
+    /// flags except `\Deleted`. Each message is restored only once, so the call can be repeated after an
+    /// error. Returns the number of restored messages. `NotFound` (target), `OverQuota`.
     pub async fn restore(&self, from: MailboxKey, uids: &[Uid], to: MailboxId, limits: Quota) -> Result<u64> {
         let to = MailboxKey { account: from.account, mailbox: to };
         let mut left = uids.to_vec();
@@ -152,7 +154,8 @@ impl MailStore {
         Ok(restored)
     }
 
-    /// Restores as many messages as fit into the transaction. Returns their number, and the last UID that is done.
+    /// Restores as many messages as fit into the transaction. Returns their number, and the last UID that was
+    /// processed.
     async fn restore_batch(
         &self,
         tx: &mut Transaction,

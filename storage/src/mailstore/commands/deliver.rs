@@ -128,7 +128,8 @@ impl MailStore {
         let (mut filed_octets, mut results) = (0, Vec::with_capacity(deliveries.len()));
         for delivery in deliveries {
             if let Some(earlier) = idempotency::load_result(tx, delivery.operation).await? {
-                // Possibly stored by a commit of unknown outcome, which no view knows of.
+                // The earlier commit may have had an unknown outcome, in which case the view does not contain
+                // the message.
                 self.inner.views.mark_stale(mailbox);
                 results.push(Ok(earlier));
                 continue;

@@ -20,15 +20,16 @@ use crate::types::{AccountId, MailboxId, MailboxKey, SystemFlag, Timestamp, Uid,
 enum Doomed {
     /// Those with `\Deleted`.
     Marked,
-    /// Those that are in the mailbox since before this time.
+    /// Those that were added to the mailbox before this time.
     SavedBefore(Timestamp),
 }
 
 impl MailStore {
-    /// Removes the messages that have been in a mailbox since before `time`, by the wall clock. Returns their number.
+    /// Removes the messages that were added to a mailbox before `time`, by the wall clock. Returns their
+    /// number.
     pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: Timestamp) -> Result<usize> {
         let mailbox = MailboxKey { account, mailbox };
-        // Messages are in the order in which they came.
+        // UID order is also the order of the save dates, so the first message is the oldest.
         let all = keys::uids(subspace::MESSAGE, mailbox, 1, u32::MAX);
         let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
         let first = self.inner.db.begin().range(all, first).collect().await?;

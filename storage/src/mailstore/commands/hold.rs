@@ -1,4 +1,4 @@
-//! Begins and ends the legal hold of an account. The purge looks at it in each transaction.
+//! Begins and ends the legal hold of an account. The purge checks for a hold in each of its transactions.
 
 use crate::kv::record::Record as _;
 use crate::kv::{DataFormat, Transaction};
@@ -16,8 +16,8 @@ impl MailStore {
         read_hold(&mut self.inner.db.begin(), account).await
     }
 
-    /// Keeps all expunged messages of an account from now on. Of an existing hold only the reason changes. `NotFound`,
-    /// `Invalid`.
+    /// Keeps all expunged messages of an account from now on. If the account already has a hold, only its
+    /// reason changes. `NotFound`, `Invalid`.
     pub async fn begin_hold(&self, account: AccountId, reason: &str) -> Result<LegalHold> {
         if reason.len() > HOLD_REASON_OCTETS || reason.chars().any(char::is_control) {
             let text = format!("a reason has at most {HOLD_REASON_OCTETS} octets and no control characters");
@@ -40,7 +40,8 @@ impl MailStore {
         begin.await
     }
 
-    /// Ends the hold of an account, if it has one. What it has kept is purged within one restore window.
+    /// Ends the hold of an account, if it has one. The messages that the hold has kept are purged within one
+    /// restore window.
     pub async fn end_hold(&self, account: AccountId) -> Result<()> {
         let end = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
             tx.clear(keys::hold(account));

@@ -18,7 +18,8 @@ use crate::{Error, Result};
 type Outcomes = Vec<Result<ImportOutcome>>;
 
 impl MailStore {
-    /// Returns the content hash of each id that the account has imported; at most [`IMPORT_LOOKUPS`] at once.
+    /// Returns for each id the content hash of its message, if the account has imported it. Accepts at most
+    /// [`IMPORT_LOOKUPS`] ids at once.
     pub async fn imported(&self, account: AccountId, ids: &[ImportId]) -> Result<Vec<Option<ImportId>>> {
         if ids.len() > IMPORT_LOOKUPS {
             return Err(Error::TooLarge(format!("{} ids, at most {IMPORT_LOOKUPS}", ids.len()).into()));
@@ -34,8 +35,8 @@ impl MailStore {
     }
 
     /// Stores the messages that were not imported before, in order, in as many transactions as they need.
-    /// Returns a result for each; an invalid one does not affect the others. After an error of the whole call
-    /// it can be repeated. `NotFound`, `OverQuota`.
+    /// Returns a result for each; an invalid one does not affect the others. If the whole call fails, it can
+    /// be repeated. `NotFound`, `OverQuota`.
     pub async fn import(
         &self,
         account: AccountId,
@@ -89,7 +90,7 @@ impl MailStore {
             if let Err(error) = message.check() {
                 return Ok(Err(error));
             }
-            // Checked before the first write for this message.
+            // Check the keyword limits before anything is written for this message.
             if let Err(error) = edit.encode_flags(tx, &message.flags).await {
                 return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
             }

@@ -21,9 +21,9 @@ pub struct RecentLogin {
     pub protocol: String,
     /// IP address of the client.
     pub source: IpAddr,
-    /// What it has logged in with.
+    /// Credential that the client has logged in with.
     pub credential: Credential,
-    /// When, by the wall clock.
+    /// Time of the login, by the wall clock.
     pub at: Timestamp,
 }
 

@@ -45,7 +45,8 @@ fn exists() -> Error {
     Error::Exists("mailbox".into())
 }
 
-/// Rejects names under which the account's user sees mailboxes of others: what such a mailbox contains would be hidden.
+/// Rejects names under which the account's user sees the mailboxes of other accounts, because an own mailbox
+/// with such a name would be hidden.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
         true => Err(Error::Invalid("the name is that of another account's mailbox".into())),
@@ -121,8 +122,9 @@ impl MailStore {
         self.rename_mailbox_for(account, account, (from, to)).await
     }
 
-    /// The same for a user that may not be the owner. `Denied` unless the user may delete the mailbox and all below it, and
-    /// create mailboxes where they go (RFC 4314 §4).
+    /// Like [`Self::rename_mailbox`], on behalf of a user that need not be the owner. `Denied` unless the
+    /// user may delete the mailbox and all its inferiors, and may create mailboxes at the destination
+    /// (RFC 4314 §4).
     pub async fn rename_mailbox_for(
         &self,
         user: AccountId,
@@ -164,8 +166,8 @@ impl MailStore {
                     return Err(exists());
                 }
                 tx.set(keys::name(account, &name), id.0.to_be_bytes().to_vec());
-                // UIDVALIDITY stays (RFC 9051 §6.3.6). It is unique within the account, so that the new name
-                // never had the same UIDVALIDITY with other messages.
+                // UIDVALIDITY stays (RFC 9051 §6.3.6). It is unique within the account, so no earlier mailbox
+                // with the new name can have had the same UIDVALIDITY.
                 mailbox.name = name;
                 tx.set(keys::mailbox(MailboxKey { account, mailbox: id }), mailbox.encode());
             }
@@ -220,7 +222,8 @@ impl MailStore {
         self.delete_mailbox_if(account, name, |_| true).await.map(|_| ())
     }
 
-    /// The same, if `may_delete` accepts its counters. Returns whether it did.
+    /// Like [`Self::delete_mailbox`], but only if `may_delete` returns true for the mailbox's counters.
+    /// Returns whether the mailbox was deleted.
     pub(in crate::mailstore) async fn delete_mailbox_if(
         &self,
         account: AccountId,
@@ -263,8 +266,8 @@ impl MailStore {
         deleted.map(|_| is_deleted)
     }
 
-    // Invalidates the view of the mailbox that a commit renamed or deleted. If the outcome is unknown, that
-    // is the mailbox that was looked up before.
+    // Invalidates the view of the mailbox that a commit renamed or deleted. If the outcome of the commit is
+    // unknown, invalidates the view of `known`, the mailbox that was looked up before the commit.
     fn invalidate_view(&self, known: MailboxKey, changed: &Result<MailboxKey>) {
         match changed {
             Ok(mailbox) => self.inner.views.invalidate(*mailbox),
@@ -303,11 +306,12 @@ pub(in crate::mailstore) fn insert_mailbox(
     mailbox.listed(key.mailbox, false)
 }
 
-/// Gives a mailbox the name `to`, and creates an empty one in its place. Returns both.
+/// Renames the mailbox `name` to `to`, and creates an empty mailbox with the old name. Returns the renamed
+/// and the new mailbox.
 ///
-/// The mailbox keeps its id and contents, and gets a new UIDVALIDITY. The new one has a new id, but continues UIDNEXT and
-/// MODSEQ, so that it can keep the old UIDVALIDITY. If few UIDs are left, it is the new one that gets the new UIDVALIDITY,
-/// and its UIDs begin at 1.
+/// The renamed mailbox keeps its id and contents, and gets a new UIDVALIDITY. The empty mailbox has a new id,
+/// but continues UIDNEXT and MODSEQ, so that it can keep the old UIDVALIDITY. If few UIDs are left, the empty
+/// mailbox gets the new UIDVALIDITY instead, and its UIDs begin at 1.
 pub(in crate::mailstore) async fn replace_mailbox(
     tx: &mut Transaction,
     account: AccountId,
@@ -340,10 +344,10 @@ pub(in crate::mailstore) async fn replace_mailbox(
         tx.set(key, moved.encode());
     }
     if let Some(acl) = acl {
-        // The new mailbox is shared as the old one.
+        // The new mailbox gets the same access control list as the old one.
         write_acl(tx, record.domain, new, Some(&acl)).await?;
     }
-    // RFC 5464 §4.1: both mailboxes have them.
+    // RFC 5464 §4.1: the annotations are copied, so that both mailboxes have them.
     copy_metadata(tx, from, new).await?;
     renamed.name = to.clone();
     tx.set(keys::mailbox(from), renamed.encode());

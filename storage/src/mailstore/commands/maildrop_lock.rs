@@ -1,6 +1,6 @@
-//! Gives one node of a cluster the maildrop of an account (RFC 1939 §4). A lock names a process, and holds as long as that
-//! has a heartbeat, like a claim in the queue. So it needs no renewal, and is void after a restore or a migration, which
-//! copy no heartbeats.
+//! Locks the maildrop of an account for one node of a cluster (RFC 1939 §4). A lock names a process, and is
+//! valid as long as that process has a heartbeat, like a claim in the queue. So it needs no renewal, and is
+//! void after a restore or a migration, which copy no heartbeats.
 
 use crate::Result;
 use crate::kv::Transaction;
@@ -11,8 +11,9 @@ use crate::queue::{Incarnation, heartbeat_key};
 use crate::types::AccountId;
 
 impl MailStore {
-    /// Locks the maildrop for `holder`. Returns false if another running process has the lock; the caller excludes other
-    /// sessions of its own. A single node stores nothing. `NotFound` if the account is deleted.
+    /// Locks the maildrop for `holder`. Returns false if another running process has the lock. The caller
+    /// must itself exclude other sessions of its own process. A single node stores nothing. `NotFound` if the
+    /// account is deleted.
     pub async fn lock_maildrop(&self, account: AccountId, holder: Incarnation) -> Result<bool> {
         if self.inner.config.single_node {
             return Ok(true);
@@ -37,7 +38,8 @@ impl MailStore {
             return Ok(());
         }
         let unlock = async |tx: &mut Transaction| {
-            // Also without a lock: the write conflicts with a commit of the lock that is still under way.
+            // Clear the key even if there is no lock, so that a commit of `lock_maildrop` that is still in
+            // flight fails with a conflict.
             if other_holder(tx, account, holder).await?.is_none() {
                 tx.clear(keys::maildrop_lock(account));
             }

@@ -16,7 +16,7 @@ use crate::{Error, Result};
 pub struct MetadataEntry {
     /// The user that it belongs to; `None` if all users share it.
     pub user: Option<AccountId>,
-    /// Its name, without the prefix that says whose it is.
+    /// Its name, without the prefix that marks it as private or shared.
     pub name: String,
     /// Its value.
     pub value: Vec<u8>,
@@ -34,8 +34,8 @@ pub struct MetadataChange {
 }
 
 impl MailStore {
-    /// Returns the annotations that a user sees: its own and the shared ones. Without a mailbox they are those of the
-    /// account.
+    /// Returns the annotations that a user sees: its own and the shared ones. If `mailbox` is `None`, returns
+    /// the annotations of the account.
     pub async fn metadata(
         &self,
         account: AccountId,
@@ -107,7 +107,7 @@ async fn read(
     pairs.iter().map(entry).collect()
 }
 
-/// Gives a mailbox the shared annotations of another one, and those of the owner.
+/// Copies the shared annotations and the owner's private annotations from one mailbox to another.
 pub(in crate::mailstore) async fn copy_metadata(
     tx: &mut Transaction,
     from: MailboxKey,

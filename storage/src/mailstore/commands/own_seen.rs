@@ -1,4 +1,4 @@
-//! Opens mailboxes of others for users that have `\Seen` flags of their own there.
+//! Opens shared mailboxes for users that have their own `\Seen` flags in them.
 
 use crate::kv::Transaction;
 use crate::kv::record::Record;
@@ -10,7 +10,7 @@ use crate::mailstore::{MailStore, UserView};
 use crate::types::{AccountId, MailboxKey, SystemFlag};
 use crate::{Error, Result};
 
-/// How often a mailbox that changes meanwhile is read again.
+/// Maximum number of times that a mailbox is read if it keeps changing meanwhile.
 const ATTEMPTS: usize = 5;
 
 impl MailStore {
@@ -27,7 +27,8 @@ impl MailStore {
         Ok(UserView::with_own_seen(view, user))
     }
 
-    /// Returns the number of messages that the user has not seen.
+    /// Returns the number of messages that the user has not seen; `None` if the user has no `\Seen` flags of
+    /// its own in the mailbox.
     pub async fn unseen_by(&self, mailbox: MailboxKey, user: AccountId) -> Result<Option<u32>> {
         if self.inner.db.begin().get_snapshot(&own_seen::state(mailbox, user)).await?.is_none() {
             return Ok(None);
@@ -36,8 +37,8 @@ impl MailStore {
         Ok(Some(UserView::with_own_seen(view, user).refresh().await?.unseen()))
     }
 
-    /// Copies the common flags, unless the user has its own. Returns `false` if the mailbox has changed since the
-    /// snapshot and that matters.
+    /// Initializes the user's own `\Seen` flags from the common ones, unless the user already has its own.
+    /// Returns `false` if `must_be_newest` is set and the mailbox has changed since the snapshot `common`.
     async fn begin_own_seen(
         &self,
         (mailbox, user): (MailboxKey, AccountId),

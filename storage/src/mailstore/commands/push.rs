@@ -22,9 +22,9 @@ const INDEX: u8 = 2;
 /// A URL that is notified of changes in an account. Stored inside a record: its fields never change.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushSubscription {
-    /// Random.
+    /// Random id.
     pub id: [u8; 16],
-    /// What its creator has logged in with.
+    /// Credential with which the client that created the subscription was logged in.
     pub credential: Credential,
     /// Hash that changes when that credential is revoked.
     pub credential_mark: [u8; 16],
@@ -93,7 +93,8 @@ impl MailStore {
         self.inner.db.run_idempotent(write).await
     }
 
-    /// Removes a deleted account from the index. Earlier releases delete accounts without that.
+    /// Removes a deleted account from the index. Earlier releases leave the index entry behind when they
+    /// delete an account.
     pub async fn forget_push_account(&self, account: AccountId) -> Result<()> {
         self.inner.db.run_idempotent(async |tx| set_indexed(tx, account, false).await).await
     }
@@ -114,7 +115,8 @@ impl MailStore {
         pairs.iter().map(read).collect()
     }
 
-    /// Returns a value that changes with the result of [`Self::push_accounts`], and a watch of it.
+    /// Returns a value that changes whenever the result of [`Self::push_accounts`] changes, and a watch on
+    /// that value.
     pub async fn watch_push_accounts(&self) -> Result<(Option<Bytes>, Watch)> {
         let (mut tx, key) = (self.inner.db.begin(), key(REVISION).finish());
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))

@@ -58,8 +58,8 @@ impl MailStore {
         })
     }
 
-    /// Reads the local headers that belong to the first one's mailbox with one range read, all others one by
-    /// one.
+    /// Reads the local headers of the messages in the same mailbox as `places[0]` with one range read, and
+    /// all other headers one by one.
     async fn prefixes_together(&self, places: &[LocalHeaderKey]) -> Vec<Result<Bytes>> {
         let mut wanted = places.iter().filter(|place| place.octets > 0 && place.is_same_mailbox(&places[0]));
         let mut found = Vec::new();
@@ -109,7 +109,8 @@ impl LocalHeaderKey {
         self.mailbox == other.mailbox
     }
 
-    /// Copied, so that the header does not keep the summary next to it in memory.
+    /// Returns the local header as a copy, so that it does not keep the summary, which shares its buffer, in
+    /// memory.
     fn prefix_of(self, value: &Bytes) -> Result<Bytes> {
         let (prefix, _) = decode_summary(value)?;
         if prefix.len() != self.octets as usize {

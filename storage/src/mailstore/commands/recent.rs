@@ -16,8 +16,8 @@ impl MailStore {
         decode(self.inner.db.begin().get_snapshot(&key).await?.as_deref())
     }
 
-    /// Returns the same, and marks all messages below `uid_next` as reported. Of several callers, on any node,
-    /// only one gets each message. `NotFound` if the mailbox does not exist.
+    /// Returns the same as [`Self::first_recent`], and marks all messages below `uid_next` as reported. Of
+    /// several callers, on any node, only one gets each message. `NotFound` if the mailbox does not exist.
     pub async fn claim_recent(&self, account: AccountId, mailbox: MailboxId, uid_next: u32) -> Result<u32> {
         let known = self.first_recent(account, mailbox).await?;
         if known >= uid_next {
@@ -42,7 +42,7 @@ impl MailStore {
     }
 }
 
-/// Without a mark, no session was told of any message.
+/// Decodes the mark. If there is none, no message has been reported to any session.
 fn decode(value: Option<&[u8]>) -> Result<u32> {
     let Some(value) = value else { return Ok(1) };
     value.try_into().map(u32::from_be_bytes).map_err(|_| varint::corrupt())

@@ -1,5 +1,6 @@
-//! Stores octets that belong to no message yet, such as attachments uploaded for a draft. They have the form of a
-//! message that was expunged at once: no mailbox shows them, and they are purged like others.
+//! Stores octets that belong to no message yet, such as attachments uploaded for a draft. They are stored
+//! like a message that was expunged at once: no mailbox shows them, and they are purged like other expunged
+//! messages.
 
 use std::time::Duration;
 
@@ -15,13 +16,13 @@ use crate::types::{AccountId, MailboxId, MailboxKey, Timestamp, Uid};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Stores a message that [`Self::record`] and [`Self::read`] find and that no list contains, for
-    /// [`UPLOAD_RETENTION`] to two days longer. Does not count in the quota: `OverQuota` only beyond
-    /// [`UPLOAD_OCTETS_PER_DAY`].
+    /// Stores a message that no listing contains, but that [`Self::record`] and [`Self::read`] find. It is
+    /// kept for [`UPLOAD_RETENTION`] and up to two days longer. It does not count towards the quota; the call
+    /// fails with `OverQuota` only if the account exceeds [`UPLOAD_OCTETS_PER_DAY`].
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };
         message.check()?;
-        // Older expunged messages are purged first, so that counts as older.
+        // Backdate the expunge, so that the restore window ends after `UPLOAD_RETENTION`.
         let early = self.inner.config.restore_window.checked_sub(UPLOAD_RETENTION).unwrap_or(Duration::ZERO);
         let now = Timestamp::now();
         let _turn = self.inner.locks.lock(mailbox).await;
@@ -32,7 +33,7 @@ impl MailStore {
             let uid = edit.skip_uid()?;
             self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
             let at = tx.now().await?.minus(early);
-            // As if moved: a restore does not bring it back.
+            // Marked as moved, so that a restore does not bring it back.
             let kept = ExpungedMessage { at, moved: true, message: StoredMessage::from_new(&message, now) };
             tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
             tx.set(

@@ -1,4 +1,5 @@
-//! Lists the mailboxes of other accounts that a user may see. They are subscribed until the user unsubscribes them.
+//! Lists the mailboxes of other accounts that a user may see. They count as subscribed until the user
+//! unsubscribes from them.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -19,14 +20,15 @@ use crate::{Error, Result};
 /// A mailbox of another account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SharedMailbox {
-    /// The mailbox; subscribed, if the user is.
+    /// The mailbox. Its `subscribed` field refers to the user, not to the owner.
     pub mailbox: Mailbox,
     /// The user's rights.
     pub rights: Rights,
 }
 
 impl MailStore {
-    /// Returns the accounts with a mailbox if its access control list names the user or everyone in the user's domain.
+    /// Returns the other accounts that have an access control list naming the user or everyone in the user's
+    /// domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, user).await?;

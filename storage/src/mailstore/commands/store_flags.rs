@@ -24,7 +24,7 @@ pub enum FlagChange {
     Remove(Flags),
     /// `FLAGS`.
     Replace(Flags),
-    /// `FLAGS` by a user that may change only some of them. The others stay.
+    /// `FLAGS` by a user that may change only the flags in the mask. All other flags stay as they are.
     ReplaceSome(Flags, FlagMask),
 }
 
@@ -47,7 +47,8 @@ pub struct StoreFlags<'a> {
     pub change: &'a FlagChange,
     /// Messages with a later MODSEQ are left unchanged.
     pub unchanged_since: Option<ModSeq>,
-    /// The user that has `\Seen` flags of its own in this mailbox, if it is not the common flag that changes.
+    /// If set, `\Seen` changes only for this user, which has `\Seen` flags of its own in this mailbox. If
+    /// `None`, the common flag changes.
     pub own_seen: Option<AccountId>,
 }
 
@@ -69,7 +70,7 @@ impl StoredFlagChange {
             FlagChange::Remove(flags) if flags.keywords.is_empty() => {
                 Self::Remove(StoredFlags { system: flags.system, ..StoredFlags::default() })
             }
-            // No message has a keyword that is not in the mailbox's table.
+            // A keyword that is not in the mailbox's table cannot be set on any message, so it is ignored.
             FlagChange::Remove(flags) => {
                 let mailbox = edit.mailbox;
                 Self::Remove(edit.keywords.load(tx, mailbox).await?.encode_known(flags))
@@ -110,8 +111,9 @@ impl StoredFlagChange {
 
 impl MailStore {
     /// Changes the flags of the messages in `uids` that exist and, if `unchanged_since` is given, have no
-    /// later MODSEQ. Large sets take several commits; each message is changed in one. `NotFound` if the
-    /// mailbox does not exist; `TooLarge` if the mailbox or a message would have too many keywords.
+    /// later MODSEQ. Large sets take several commits; each message is changed within a single commit.
+    /// `NotFound` if the mailbox does not exist; `TooLarge` if the mailbox or a message would have too many
+    /// keywords.
     #[expect(clippy::too_many_arguments, reason = "account, mailbox, messages, change and condition")]
     pub async fn store_flags(
         &self,

@@ -1,4 +1,4 @@
-//! Removes what a deleted account has shared with others, and others with it.
+//! Removes the grants of a deleted account: those that it gave to other accounts, and those that it received.
 
 use super::purge::step;
 use crate::Result;
@@ -38,7 +38,8 @@ impl MailStore {
         self.inner.db.run_idempotent(erase).await
     }
 
-    /// Removes the account from a few access control lists of others. Returns whether none is left.
+    /// Removes the account from a few access control lists of other accounts. Returns true if no list names
+    /// it any more.
     async fn withdraw_grants(&self, account: AccountId) -> Result<bool> {
         let withdraw = async |tx: &mut Transaction| {
             let grants = tx.range(keys::account_grants(account), step(ACLS_PER_STEP)).collect().await?;

@@ -24,7 +24,8 @@ pub(super) fn step(limit: usize) -> RangeOptions {
     RangeOptions { limit: Some(limit), reverse: false, snapshot: true }
 }
 
-/// Returns a message's record; `None` if it is damaged, so that the other messages do not wait for it.
+/// Returns a message's record; `None` if it is damaged, so that one damaged record does not block the purge
+/// of the other messages.
 fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
     match record {
         Err(Error::Corrupt(what)) => {
@@ -36,8 +37,9 @@ fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
 }
 
 impl MailStore {
-    // Deletes the messages that were expunged from the mailbox before `cutoff`. A legal hold keeps them, except for uploads
-    // and for records of moved messages. The task is then scheduled again for today, so that old tasks do not pile up.
+    // Deletes the messages that were expunged from the mailbox before `cutoff`. A legal hold keeps them,
+    // except for uploads and for records of moved messages. During a hold, the task is scheduled again for
+    // today, so that old tasks do not pile up.
     pub(super) async fn purge(
         &self,
         day: u32,
@@ -55,7 +57,7 @@ impl MailStore {
                 let kept = tx.range(from.clone(), step(DEFERRED_STEP_MESSAGES)).collect().await?;
                 for (key, value) in &kept {
                     let expunged = unless_damaged(key, ExpungedMessage::decode(value))?;
-                    // Those of later days have tasks of their own.
+                    // Messages that were expunged on later days have tasks of their own.
                     let Some(expunged) = expunged.filter(|expunged| expunged.at <= cutoff) else { continue };
                     if is_held && !expunged.moved {
                         continue;
@@ -110,7 +112,7 @@ impl MailStore {
         now: Timestamp,
     ) -> Result<bool> {
         self.remove_index(records::parts_of_mailbox(mailbox)).await?;
-        // The mailbox is deleted, so these are neither read nor written any more.
+        // The mailbox is deleted, so its change log and checkpoint are neither read nor written any more.
         for space in [subspace::CHANGE, subspace::OUTLINE] {
             self.inner.db.clear_range_in_batches(keys::all_of_mailbox(space, mailbox)).await?;
         }
@@ -118,7 +120,8 @@ impl MailStore {
         loop {
             let from = left.clone();
             let drain = async |tx: &mut Transaction| {
-                // With a conflict: a second worker must not undo the restore of a message.
+                // Read with a conflict, so that a second worker cannot overwrite the record of a message that
+                // was restored meanwhile.
                 let options = RangeOptions { snapshot: false, ..step(DEFERRED_STEP_MESSAGES) };
                 let messages = tx.range(from.clone(), options).collect().await?;
                 for (key, value) in &messages {
@@ -150,7 +153,7 @@ impl MailStore {
             while !self.erase_batch(space, account).await? {}
         }
         let of_messages = [subspace::SUMMARY, subspace::CHANGE, subspace::OUTLINE, subspace::IMPORTED];
-        // There may be any number of deleted mailboxes.
+        // These subspaces need batches too, because there may be any number of deleted mailboxes.
         let of_mailboxes = [subspace::COUNTERS, subspace::KEYWORD, subspace::MAILBOX, subspace::MAILBOX_NAME];
         for space in of_messages.into_iter().chain(of_mailboxes) {
             self.inner.db.clear_range_in_batches(keys::all_of_account(space, account)).await?;

@@ -12,22 +12,23 @@ use crate::types::{MailboxId, MailboxKey, UidSet};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Works on [`DeferredTask::Renumber`]. New mail arrives in the new mailbox from the beginning. Until all
-    /// messages have moved, the old one is visible under a name of its own.
+    /// Works on [`DeferredTask::Renumber`]. New mail arrives in the new mailbox from the start. Until all
+    /// messages have moved, the old mailbox is visible under a temporary name.
     pub(in crate::mailstore) async fn renumber(&self, work: DeferredTask, old: MailboxKey) -> Result<bool> {
         let Some(new) = self.new_mailbox(work, old).await? else { return self.clear_task(work).await };
         loop {
             let moved = self.move_messages(old.account, (old.mailbox, new), &UidSet::all()).await;
             let name = name_of(&mut self.inner.db.begin(), old).await?;
-            // Its user has deleted one of them.
+            // The user has deleted the old or the new mailbox.
             let Some(name) = name.filter(|_| !matches!(moved, Err(Error::NotFound(_)))) else {
                 return self.clear_task(work).await;
             };
             moved?;
             match self.delete_mailbox_if(old.account, &name, is_unused).await {
-                // Sessions that had opened it may have added messages since.
+                // The old mailbox is still in use: sessions that had it open may have added messages since
+                // the move.
                 Ok(false) => {}
-                // Another node was faster.
+                // `NotFound` means that another node has deleted the old mailbox first.
                 Ok(true) | Err(Error::NotFound(_)) => return self.clear_task(work).await,
                 Err(error) => return Err(error),
             }
@@ -38,7 +39,7 @@ impl MailStore {
         }
     }
 
-    /// Returns the mailbox that replaces this one, and creates it if needed. `None` if there is nothing to do.
+    /// Returns the mailbox that replaces `old`, and creates it if needed. `None` if there is nothing to do.
     async fn new_mailbox(&self, work: DeferredTask, old: MailboxKey) -> Result<Option<MailboxId>> {
         let _turn = self.inner.locks.lock(old).await;
         let replace = async |tx: &mut Transaction| {

@@ -26,8 +26,8 @@ enum Kinds {
 }
 
 impl MailStore {
-    /// Starts the background tasks, which end soon after `stop` is cancelled. Purges have one of their own,
-    /// because all of a day are due at the same midnight.
+    /// Starts the background tasks, which end soon after `stop` is cancelled. Purges run in a task of their
+    /// own, so that they do not delay other work when all purges of a day become due at midnight.
     pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
         tasks.spawn(self.clone().work_until(stop.clone(), Kinds::Purges));
         tasks.spawn(self.clone().work_until(stop, Kinds::Others));
@@ -55,8 +55,7 @@ impl MailStore {
     }
 
     async fn run_due_purges(&self, now: Timestamp) -> Result<usize> {
-        // Only days that lie completely before the cutoff, so that each day's expunged messages are read
-        // once.
+        // Purge only days that ended before the cutoff, so that each day's expunged messages are read once.
         let due = DeferredTask::due_purges(self.cutoff(now).day().saturating_sub(1));
         self.work_through(due, now, PURGES_CONCURRENCY).await
     }
@@ -82,7 +81,7 @@ impl MailStore {
                 self.inner.db.begin().range(range.clone(), step(DEFERRED_ITEMS)).collect().await?;
             let last = items.last().filter(|_| items.len() == DEFERRED_ITEMS).map(|(key, _)| key.clone());
             if concurrency > 1 {
-                // Other nodes have the same list.
+                // Shuffle, because other nodes work through the same list at the same time.
                 items.shuffle(&mut rand::rng());
             }
             let works: Vec<_> = items.into_iter().map(|(key, _)| self.work_on_item(key, now)).collect();
@@ -125,7 +124,7 @@ impl MailStore {
         }
     }
 
-    // Keeps the newest entries of a change log. Raises the trimmed position before deleting the older
+    // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
     // entries, so that concurrent readers get too many changes, never too few.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);

@@ -1,12 +1,12 @@
-//! UIDNEXT of each mailbox when a data loss was recovered. What a lost node has stored under higher UIDs is in no other
-//! place, so it can be merged later (`crate::standby::AccountMerge`).
+//! Records UIDNEXT of each mailbox at the recovery from a data loss. Messages that a lost node stored under
+//! higher UIDs exist nowhere else, so they can be merged later (`crate::standby::AccountMerge`).
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `l u loss` | empty: all mailboxes are recorded |
 //! | `l u loss account mailbox` | UIDNEXT |
 //!
-//! The records stay when a mailbox is deleted: its old messages must not return.
+//! The records stay when a mailbox is deleted, so that a merge does not bring its old messages back.
 
 use bytes::Bytes;
 
@@ -15,7 +15,8 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
 use crate::types::{MailboxKey, Uid};
 
-/// Follows the subspace octet, as an id allocator's octet does in [`crate::kv::data_loss`].
+/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet of an id
+/// allocator.
 const UIDS: u8 = b'u';
 
 fn of_loss(loss: u64) -> KeyWriter {
@@ -31,13 +32,13 @@ pub(in crate::mailstore) fn record(tx: &mut Transaction, loss: u64, mailbox: Mai
     tx.set(key(loss, mailbox), Bytes::copy_from_slice(&uid_next.to_be_bytes()));
 }
 
-/// Records that all mailboxes are recorded.
+/// Marks the records of this loss as complete: they cover all mailboxes.
 pub(in crate::mailstore) fn finish(tx: &mut Transaction, loss: u64) {
     tx.set(of_loss(loss).finish(), Bytes::new());
 }
 
-/// Returns the first loss after the one with this number that is recorded. Of several losses without a start between them
-/// only the last one is.
+/// Returns the number of the first loss after `loss` that has complete records. If several losses happen
+/// without a server start between them, only the last one is recorded.
 pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, loss: u64) -> Result<Option<u64>> {
     let all = KeyRange::prefix(&KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).finish());
     let range = KeyRange::new(of_loss(loss + 1).finish(), all.end);

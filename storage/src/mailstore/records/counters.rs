@@ -9,13 +9,12 @@ use crate::types::{ModSeq, SystemFlag, SystemFlags};
 /// What STATUS returns (RFC 9051 §6.3.11), as one record, so that a single read suffices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counters {
-    /// UIDVALIDITY. Changes only when the mailbox is created anew, was INBOX and is renamed, or has used up
-    /// its UIDs, and then increases.
+    /// UIDVALIDITY. It changes only when the mailbox is created again, is renamed from INBOX, or has used up
+    /// its UIDs. It always increases.
     pub uid_validity: u32,
-    /// UIDNEXT, greater than every UID that the mailbox ever had. Records at or above it do not exist for
-    /// readers.
+    /// UIDNEXT, greater than every UID that the mailbox ever had. Readers ignore records at or above it.
     pub uid_next: u32,
-    /// HIGHESTMODSEQ, at least the MODSEQ of every change. Changes above it do not exist for readers.
+    /// HIGHESTMODSEQ, at least the MODSEQ of every change. Readers ignore changes above it.
     pub highest_modseq: ModSeq,
     /// Number of messages.
     pub messages: u32,
@@ -48,7 +47,7 @@ impl Counters {
         }
     }
 
-    /// Returns whether so few UIDs are left that the mailbox needs new ones, with another UIDVALIDITY.
+    /// Returns whether so few UIDs are left that the mailbox must be renumbered under a new UIDVALIDITY.
     pub(in crate::mailstore) fn needs_new_uids(&self) -> bool {
         u32::MAX - self.uid_next < UIDS_LEFT
     }

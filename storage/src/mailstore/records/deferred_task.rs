@@ -24,8 +24,8 @@ pub(in crate::mailstore) enum DeferredTask {
     Trim { mailbox: MailboxKey },
     /// Rewrite the checkpoint if it is too old.
     Outline { mailbox: MailboxKey },
-    /// Move the messages to a new mailbox of the same name, because few UIDs are left. Has the new one's id as a
-    /// little-endian number, or 0 before it exists.
+    /// Move the messages to a new mailbox of the same name, because few UIDs are left. The task's value is
+    /// the id of the new mailbox as a little-endian number, or 0 until that mailbox exists.
     Renumber { mailbox: MailboxKey },
 }
 

@@ -8,8 +8,8 @@ use crate::kv::Transaction;
 use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 
-/// `A acct 4`: while it exists, no expunged message of the account is purged. Uploads and the records of moved or
-/// restored messages still are.
+/// `A acct 4`: while it exists, no expunged message of the account is purged. Uploads and the records of
+/// moved or restored messages are still purged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegalHold {
     /// When it began, by the store clock.
@@ -22,7 +22,8 @@ impl Record for LegalHold {
     const VERSION: u8 = 1;
 }
 
-/// Reads the hold of an account. One that begins before the commit is a conflict.
+/// Reads the hold of an account. If a hold begins before this transaction commits, the commit fails with a
+/// conflict.
 pub(in crate::mailstore) async fn read_hold(
     tx: &mut Transaction,
     account: AccountId,

@@ -133,12 +133,13 @@ pub(in crate::mailstore) fn first_recent(mailbox: MailboxKey) -> Bytes {
     of_mailbox(subspace::COUNTERS, mailbox).u8(2).finish()
 }
 
-/// Begins the keys of the `\Seen` flags that other users have in the mailbox: [`super::own_seen`].
+/// Returns the key prefix of the `\Seen` flags that other users have in the mailbox ([`super::own_seen`]).
 pub(in crate::mailstore) fn own_seen(mailbox: MailboxKey) -> KeyWriter {
     of_mailbox(subspace::COUNTERS, mailbox).u8(3)
 }
 
-/// Begins the keys of the mailbox's annotations: [`super::metadata`]. Those of the account have [`WHOLE_ACCOUNT`].
+/// Returns the key prefix of the mailbox's annotations ([`super::metadata`]). The annotations of the account
+/// use [`WHOLE_ACCOUNT`] as the mailbox id.
 pub(in crate::mailstore) fn metadata(mailbox: MailboxKey) -> KeyWriter {
     of_mailbox(subspace::COUNTERS, mailbox).u8(4)
 }
@@ -183,12 +184,12 @@ pub(in crate::mailstore) fn read_mailbox_id(key: &[u8], space: u8) -> Result<Mai
     key.u64().map(MailboxId)
 }
 
-/// Returns all keys of a mailbox in a subspace. Its keys must start with account and mailbox.
+/// Returns all keys of a mailbox in a subspace. The keys of the subspace must start with account and mailbox.
 pub(in crate::mailstore) fn all_of_mailbox(space: u8, mailbox: MailboxKey) -> KeyRange {
     KeyRange::prefix(&of_mailbox(space, mailbox).finish())
 }
 
-/// Returns all keys of an account in a subspace. Its keys must start with the account.
+/// Returns all keys of an account in a subspace. The keys of the subspace must start with the account.
 pub(in crate::mailstore) fn all_of_account(space: u8, account: AccountId) -> KeyRange {
     KeyRange::prefix(&of_account(space, account).finish())
 }
@@ -251,7 +252,7 @@ pub(in crate::mailstore) fn acl_mailbox(key: &[u8]) -> Result<MailboxId> {
     key.u64().map(MailboxId)
 }
 
-/// Holds a number that changes with each access control list of the account.
+/// Holds a number that changes whenever an access control list of the account changes.
 pub(in crate::mailstore) fn acl_revision(account: AccountId) -> Bytes {
     of_account(subspace::ACL, account).u8(1).finish()
 }

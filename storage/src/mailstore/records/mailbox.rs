@@ -14,7 +14,7 @@ use crate::{Error, Result};
 pub(in crate::mailstore) struct MailAccountRecord {
     pub(in crate::mailstore) domain: DomainId,
     pub(in crate::mailstore) next_mailbox: u64,
-    // At least every UIDVALIDITY that was ever assigned, so that a reused name gets a greater one.
+    // No UIDVALIDITY ever assigned in the account is greater than this, so a reused name gets a greater one.
     pub(in crate::mailstore) last_uid_validity: u32,
     pub(in crate::mailstore) deleted: bool,
 }
@@ -86,7 +86,7 @@ pub(in crate::mailstore) async fn find(
     Ok(Some((key, MailboxRecord::decode(&record)?)))
 }
 
-/// Returns the id of that mailbox.
+/// Returns the id of the mailbox with that name, whether the name is stored in composed or decomposed form.
 pub(in crate::mailstore) async fn find_id(
     tx: &mut Transaction,
     account: AccountId,
@@ -104,14 +104,15 @@ pub(in crate::mailstore) async fn find_id(
     Ok(Some(MailboxId(u64::from_be_bytes(*id.first_chunk().ok_or_else(super::varint::corrupt)?))))
 }
 
-/// Returns all mailboxes of the account, except deleted ones. A mailbox that is created or renamed before the commit is a
-/// conflict.
+/// Returns all mailboxes of the account, except deleted ones. If a mailbox is created or renamed before this
+/// transaction commits, the commit fails with a conflict.
 pub(in crate::mailstore) async fn all_mailboxes(
     tx: &mut Transaction,
     account: AccountId,
 ) -> Result<Vec<(MailboxId, MailboxRecord)>> {
     let mut found = Vec::new();
-    // Skips deleted mailboxes while reading, because there may be far more of them.
+    // Skips deleted mailboxes while reading, because there may be far more deleted mailboxes than existing
+    // ones.
     let mut records = tx.range(keys::mailboxes(account), RangeOptions::default());
     while let Some((key, value)) = records.next().await? {
         let record = MailboxRecord::decode(&value)?;

@@ -119,7 +119,7 @@ impl StoredMessage {
     }
 }
 
-/// Returns when a message was received; `None` if there is none.
+/// Returns a message's INTERNALDATE; `None` if there is no such message.
 pub(crate) async fn internal_date(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -133,7 +133,8 @@ pub(crate) async fn internal_date(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct ExpungedMessage {
     pub(in crate::mailstore) at: Timestamp,
-    // Moved to another mailbox of the account, or restored, so a restore should not bring it back.
+    // Set if the message was moved to another mailbox of the account, or was already restored. Then a restore
+    // should not bring it back.
     pub(in crate::mailstore) moved: bool,
     pub(in crate::mailstore) message: StoredMessage,
 }

@@ -1,5 +1,5 @@
-//! The `\Seen` flags that a user has in a mailbox of another one. UIDs are divided into blocks, so that a change
-//! writes little.
+//! The `\Seen` flags that a user has in another user's mailbox. UIDs are divided into blocks, so that a
+//! change writes little.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,8 @@ use crate::types::{AccountId, MailboxKey};
 
 /// UIDs per block.
 pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;
-/// Changes that the state keeps. A reader that has missed more reads all blocks.
+/// Number of recent changes that [`OwnSeenState`] keeps. A reader that has missed more changes reads all
+/// blocks.
 const KEPT_CHANGES: usize = 32;
 
 /// `G account mailbox 3 user`: exists if the user has flags of its own in this mailbox.
@@ -50,15 +51,15 @@ impl OwnSeenState {
     }
 }
 
-/// Messages of a block with neighbouring UIDs that have the same state. All others are unseen.
+/// Messages of a block that have adjacent UIDs and the same state. Messages outside all runs are unseen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenRun {
     /// Distance of the first UID from the beginning of the block.
     first: u16,
     messages: u16,
     pub(in crate::mailstore) seen: bool,
-    /// MODSEQ of the user's last change; 0 if the message was read when the user opened the mailbox for the first
-    /// time.
+    /// MODSEQ of the user's last change; 0 if the message already had the common `\Seen` flag when the user
+    /// opened the mailbox for the first time.
     pub(in crate::mailstore) modseq: u64,
 }
 
@@ -73,7 +74,7 @@ impl Record for SeenBlock {
 }
 
 impl SeenBlock {
-    /// Returns whether the user has seen the message, and the MODSEQ of that.
+    /// Returns whether the user has seen the message, and the MODSEQ of the user's last change to it.
     pub(in crate::mailstore) fn of(&self, uid: u32) -> (bool, u64) {
         let at = uid % BLOCK_UIDS;
         let next = self.runs.partition_point(|run| u32::from(run.first) <= at);

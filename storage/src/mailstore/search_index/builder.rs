@@ -24,7 +24,7 @@ pub(super) struct WordTableBuilder {
 /// Where a word occurs.
 #[derive(Debug, Default)]
 struct Postings {
-    /// All messages but the last one.
+    /// Encoded postings of all messages except the last one.
     encoded: Vec<u8>,
     previous: u32,
     last: u32,

@@ -1,4 +1,4 @@
-//! Replaces parts by one that has only the messages that still exist.
+//! Merges parts of the search index into one part that contains only the messages that still exist.
 
 use futures::StreamExt as _;
 
@@ -11,8 +11,9 @@ use crate::types::UidSet;
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Writes neighbouring parts of a mailbox anew as a single one, without the messages that were expunged.
-    /// Errors as for [`IndexPartWriter::commit`]. A part that is damaged or missing is removed first.
+    /// Rewrites neighbouring parts of a mailbox as a single part, without the messages that were expunged.
+    /// Errors as for [`IndexPartWriter::commit`]. If a part is damaged or missing, it is removed and the
+    /// error is returned.
     pub async fn merge_index_parts(&self, parts: &[IndexPart]) -> Result<()> {
         let (Some(first), Some(last)) = (parts.first(), parts.last()) else { return Ok(()) };
         let uids = first.first..=last.last();
@@ -28,10 +29,11 @@ impl MailStore {
         writer.commit(uids, parts).await
     }
 
-    /// Returns whether the part still has the text of expunged messages, and is old enough to be written anew:
-    /// after [`INDEX_EXPUNGED_DAYS`].
+    /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
+    /// expunged messages, so that it must be rewritten.
     pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
-        // In whole days, like the list of due mailboxes: at its next midnight a part has less than 24 hours more.
+        // Compare whole days, as the list of due mailboxes does. Otherwise a part could be a few hours too
+        // young at the midnight at which its mailbox is due.
         if part.record.written_at.day() + INDEX_EXPUNGED_DAYS > self.inner.db.now().await?.day() {
             return Ok(false);
         }

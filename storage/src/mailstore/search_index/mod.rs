@@ -1,7 +1,7 @@
 //! The search index: which messages of a mailbox contain a text. It consists of immutable parts, each for a
 //! range of UIDs and stored as a body. A part has the words of its messages, where each word occurs, and the
-//! text itself, in which phrases are verified. Whatever no part covers is searched directly by the caller, so a
-//! missing part makes a search slower, never incomplete.
+//! text itself, in which phrases are verified. The caller searches directly all messages that no part covers,
+//! so a missing part makes a search slower, never incomplete.
 //!
 //! Reading order: `words` of a text; the `pattern` that a needle becomes; `doc_set`; `word_table`, the searched
 //! half of a part; `builder`, which makes one; `word_table_cache`; stored `records`; `write`, `merge` and

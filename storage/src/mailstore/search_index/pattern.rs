@@ -1,7 +1,9 @@
-//! What a needle requires of a message: terms that occur in its words, and for phrases a check of the text.
+//! Turns a needle (the text searched for) into terms that must occur in the words of a message. For phrases,
+//! the text of the message must be checked as well.
 //!
-//! A needle with a single word is in a message exactly if one of the message's words contains it. Of several
-//! words the first must end one of the message's, the last must begin one, and those between are whole words.
+//! A needle with a single word occurs in a message if and only if one of the message's words contains it. If
+//! a needle has several words, the first must be the end of a word of the message, the last must be the
+//! beginning of one, and the words between them must be whole words.
 
 use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 
@@ -9,9 +11,10 @@ use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SearchPattern {
     pub(super) text: String,
-    /// Each is part of a word; a line break stands for the beginning or the end of the word.
+    /// Each term is a substring of a word. A line break in a term marks the beginning or the end of the word.
     pub(super) terms: Vec<String>,
-    /// Whether every message with all terms is a match. Otherwise its text decides.
+    /// Whether every message with all terms is a match. If false, the text of each such message must be
+    /// checked.
     pub(super) is_exact: bool,
 }
 

@@ -128,8 +128,9 @@ pub(in crate::mailstore) fn due_until(day: u32) -> KeyRange {
     KeyRange::new(of_kind(DUE).finish(), of_kind(DUE).u32(day.saturating_add(1)).finish())
 }
 
-/// `x n is_later account mailbox`: the mailbox may have documents that are not indexed. Those of rebuilt indexes
-/// come first, new ones are indexed later.
+/// `x n is_later account mailbox`: the mailbox may have documents that are not indexed. `is_later` is 0 for
+/// mailboxes with a rebuilt index, which are processed first, and 1 for mailboxes with new documents, which
+/// are indexed later.
 pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> Bytes {
     of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }

@@ -1,6 +1,7 @@
 //! The lists of mailboxes that are due for indexing. A commit adds its mailbox at every
 //! [`INDEX_DUE_MESSAGES`]th message, so that deliveries do almost nothing for the index. Mailboxes with new
-//! documents are in a list of their own, since only the index has their text.
+//! documents are in a list of their own, because the text of documents can be searched only through the
+//! index.
 
 use bytes::Bytes;
 
@@ -74,8 +75,8 @@ impl MailStore {
         self.inner.bodies.lease_of(records::lease())
     }
 
-    /// Returns mailboxes that are due for indexing, at most `limit`. `with_new_documents`: also those that got
-    /// documents since the last time.
+    /// Returns mailboxes that are due for indexing, at most `limit`. If `with_new_documents` is true,
+    /// includes mailboxes that got new documents since they were last indexed.
     pub async fn due_for_indexing(&self, limit: usize, with_new_documents: bool) -> Result<Vec<DueMailbox>> {
         let mut tx = self.inner.db.begin();
         let today = tx.now().await?.day();
@@ -126,8 +127,8 @@ impl MailStore {
         postpone.await
     }
 
-    /// Lists all mailboxes, unless that was done for this version of the text: after
-    /// an upgrade, existing mail is not indexed yet, or by another version.
+    /// Lists all mailboxes as due, unless that was already done for this version of the text. This is needed
+    /// after an upgrade, when existing mail is either not indexed or indexed by another version.
     pub async fn schedule_existing_mail(&self, text_version: u8) -> Result<()> {
         let done = self.inner.db.begin().get_snapshot(&records::scheduled()).await?;
         let done = done.map(|value| ScheduledRecord::decode(&value)).transpose()?;
@@ -155,7 +156,7 @@ impl MailStore {
         self.schedule_range(counters).await
     }
 
-    /// Lists the mailboxes with counters in the range.
+    /// Lists as due all mailboxes that have their counters key in the range.
     async fn schedule_range(&self, mut range: KeyRange) -> Result<()> {
         loop {
             let from = range.clone();

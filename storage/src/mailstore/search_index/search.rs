@@ -29,7 +29,7 @@ pub struct TextQuery {
     pub with_header: bool,
 }
 
-/// Messages about which the index gave an answer.
+/// Result of a search in the index.
 #[derive(Debug, Default)]
 pub struct IndexAnswer {
     /// The messages that the index covers. All others must be searched directly.
@@ -39,8 +39,8 @@ pub struct IndexAnswer {
 }
 
 impl MailStore {
-    /// Looks up texts in the `wanted` messages of a mailbox. A part that cannot be read is not covered, and
-    /// one that is damaged or missing is removed, so that it is written anew.
+    /// Looks up texts in the `wanted` messages of a mailbox. The messages of a part that cannot be read are
+    /// reported as not covered. A damaged or missing part is removed, so that it is written again.
     pub async fn search_index(
         &self,
         mailbox: MailboxKey,
@@ -157,7 +157,7 @@ impl MailStore {
     }
 }
 
-/// Returns where the sections of a message's text are that must be read.
+/// Returns the range of octets to read for the given sections (header, body) of a message's text.
 fn text_range(message: &IndexedMessage, (in_header, in_body): (bool, bool)) -> Option<Range<u64>> {
     let middle = message.start + u64::from(message.header_octets);
     let end = middle + u64::from(message.body_octets);
@@ -171,7 +171,7 @@ fn text_range(message: &IndexedMessage, (in_header, in_body): (bool, bool)) -> O
 
 type Texts = Vec<(usize, Range<u64>)>;
 
-/// Joins neighbouring texts that are read with one request.
+/// Groups neighbouring texts into batches, each of which is read with one request.
 fn batches(texts: Texts) -> Vec<Texts> {
     let mut batches: Vec<Texts> = Vec::new();
     for (doc, range) in texts {

@@ -38,7 +38,7 @@ fn text() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
-    /// An exact pattern finds what a plain search finds; any other finds at least that.
+    /// An exact pattern finds what a plain search finds; an inexact pattern finds a superset.
     #[test]
     fn word_table_agrees_with_plain_search(
         messages in proptest::collection::vec((text(), text()), 1..6),

@@ -25,7 +25,7 @@ pub(super) const IN_BODY: u8 = 2;
 const MAGIC: &[u8; 8] = b"sternaX1";
 const TRAILER_OCTETS: usize = 8 + 5 * 4 + 8;
 
-/// Lengths of what precedes it.
+/// End of a word table: the lengths of all sections before it.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Trailer {
     pub(super) word_octets: u32,
@@ -76,7 +76,7 @@ pub(in crate::mailstore) struct WordTable {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct IndexedMessage {
     pub(super) uid: Uid,
-    /// Offset of the header text, which the body text follows.
+    /// Offset of the header text. The body text follows the header text.
     pub(super) start: u64,
     pub(super) header_octets: u32,
     pub(super) body_octets: u32,

@@ -1,11 +1,12 @@
-//! Divides a text into words. A needle is divided in the same way, and looked up among them. Which characters
-//! are letters matters only for the size of the index: matches are exact in any case.
+//! Divides a text into words. A needle is divided in the same way, and looked up among them. The choice of
+//! which characters count as letters affects only the size of the index, never the matches.
 
 use std::ops::Range;
 
 /// Longest word, in characters. Longer ones are stored in pieces of this length.
 const WORD_CHARACTERS: usize = 64;
-/// Characters that two neighbouring pieces share. Any run of that many is within one piece.
+/// Number of characters by which two neighbouring pieces overlap. So any substring of this length is
+/// contained in one piece.
 pub(super) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
 
 /// A run of characters of one kind.
@@ -64,7 +65,7 @@ pub(super) fn words<'t>(text: &'t str, mut each: impl FnMut(&'t str)) {
     }
 }
 
-/// Returns the overlapping pairs of characters; the text itself if it has a single one.
+/// Returns the overlapping pairs of characters. If the text has only one character, returns the text itself.
 pub(super) fn pairs(text: &str) -> impl Iterator<Item = &str> {
     let starts = text.char_indices().map(|(at, _)| at);
     let ends = text.char_indices().map(|(at, _)| at).skip(2).chain([text.len()]);

@@ -159,8 +159,8 @@ impl MailStore {
         Ok(IndexPartWriter { store: self.clone(), mailbox, text_version, table, body })
     }
 
-    /// Removes a part, for example because it is damaged. Its messages are searched directly until the mailbox
-    /// is indexed again, for which it is now due.
+    /// Removes a part, for example because it is damaged. Its messages are searched directly until the
+    /// mailbox is indexed again. The mailbox becomes due for indexing at once.
     pub async fn remove_index_part(&self, part: &IndexPart) -> Result<()> {
         let remove = self.inner.db.run_idempotent(async |tx| {
             if tx.get(&part.key()).await?.is_some_and(|value| value == part.record.encode()) {

@@ -25,7 +25,7 @@ pub(in crate::mailstore) struct AccountRights {
 }
 
 impl AccountRights {
-    /// Reads all lists of the account with these mailboxes.
+    /// Reads all access control lists of the account. `mailboxes` provides the name for each mailbox id.
     pub(in crate::mailstore) async fn read<'n>(
         tx: &mut Transaction,
         user: User,

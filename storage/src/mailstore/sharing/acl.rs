@@ -1,5 +1,5 @@
-//! Access control lists (RFC 4314 §2). The list of a mailbox also holds for the mailboxes below it that have none.
-//! The list of the whole account holds where neither the mailbox nor a superior has one.
+//! Access control lists (RFC 4314 §2). The list of a mailbox also applies to its inferiors that have no list
+//! of their own. The list of the whole account applies if neither the mailbox nor a superior has one.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,8 @@ use crate::{Error, Result};
 /// Users that an entry names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Grantee {
-    /// One account. An id outlives its account and is never reused, unlike an address.
+    /// One account. It is named by its id because an id, unlike an address, is never reused after the account
+    /// is deleted.
     Account(AccountId),
     /// Every account in the domain of the mailbox's owner.
     Domain,
@@ -32,11 +33,11 @@ pub struct AclEntry {
 /// A change of one entry's rights.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RightsChange {
-    /// Grants these in addition.
+    /// Adds these rights.
     Add(Rights),
-    /// Withdraws these.
+    /// Withdraws these rights.
     Remove(Rights),
-    /// Grants exactly these. Without any the entry is removed.
+    /// Grants exactly these rights. If the set is empty, the entry is removed.
     Replace(Rights),
 }
 

@@ -12,7 +12,7 @@ use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{check_key_count, find_id};
 use crate::types::{AccountId, DomainId, MailboxId, MailboxKey};
 
-/// The list that holds for a mailbox.
+/// The list that applies to a mailbox.
 pub(in crate::mailstore) struct EffectiveAcl {
     /// The mailbox that has the list; [`keys::WHOLE_ACCOUNT`] if neither the mailbox nor a superior has one.
     pub(in crate::mailstore) source: MailboxId,
@@ -45,8 +45,8 @@ pub(in crate::mailstore) async fn effective_acl(
     Ok(EffectiveAcl { source, acl })
 }
 
-/// Replaces the list of a mailbox; `None` removes it. `domain` is that of the owner. `TooLarge` if it names a user that
-/// is named by too many already.
+/// Replaces the list of a mailbox; `None` removes it. `domain` is the owner's domain. `TooLarge` if the list
+/// adds a user that too many lists name already.
 pub(in crate::mailstore) async fn write_acl(
     tx: &mut Transaction,
     domain: DomainId,

@@ -1,5 +1,5 @@
-//! Keeps rights as they are when mailboxes are renamed or deleted: a mailbox that would inherit from another one than
-//! before gets a list of its own. Moving a mailbox must not publish it.
+//! Keeps rights as they are when mailboxes are renamed or deleted: a mailbox that would inherit from a
+//! different mailbox than before gets a list of its own. Moving a mailbox must not expose it to other users.
 
 use std::collections::HashSet;
 
@@ -11,7 +11,7 @@ use crate::mailstore::MailboxName;
 use crate::mailstore::records::mailbox::subtree;
 use crate::types::{AccountId, DomainId, MailboxId, MailboxKey};
 
-/// To be called before a mailbox, with those below it, gets the name `to`.
+/// Must be called before a mailbox and its inferiors are renamed to `to`.
 pub(in crate::mailstore) async fn keep_rights_in_rename(
     tx: &mut Transaction,
     domain: DomainId,
@@ -26,7 +26,7 @@ pub(in crate::mailstore) async fn keep_rights_in_rename(
     if before.source != mailbox.mailbox {
         write_acl(tx, domain, mailbox, Some(&before.acl)).await?;
     }
-    // Mailboxes may exist below the new name although it has none.
+    // Mailboxes may exist below the new name, even though no mailbox has that name yet.
     keep_rights_below(tx, domain, (mailbox.account, to), &target.acl).await
 }
 
@@ -42,7 +42,7 @@ pub(in crate::mailstore) async fn keep_rights_in_deletion(
     write_acl(tx, domain, mailbox, None).await
 }
 
-/// Gives the list to all inferiors that have none and inherit none from each other.
+/// Gives `acl` to each inferior that has no list of its own and does not inherit one from another inferior.
 async fn keep_rights_below(
     tx: &mut Transaction,
     domain: DomainId,

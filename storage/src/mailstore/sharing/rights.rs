@@ -71,7 +71,7 @@ impl Rights {
         self.0 == 0
     }
 
-    /// Returns the flags that these rights allow to change.
+    /// Returns the flags that these rights allow a user to change.
     pub fn flags(self) -> FlagMask {
         let mut system = SystemFlags::EMPTY;
         for flag in SystemFlag::ALL {

@@ -11,7 +11,8 @@ use crate::types::{Flags, SystemFlag};
 /// Smaller chunks are merged with a neighbour when a snapshot is written.
 const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 
-/// A chunk keeps its runs if they are this long on average: they then add at most an eighth to its memory.
+/// A chunk keeps its runs if they contain at least this many messages on average. They then add at most an
+/// eighth to its memory.
 const LONG_RUN_MESSAGES: usize = 16;
 
 /// Messages in order of UID, as columns of equal length.
@@ -73,7 +74,8 @@ impl Columns {
 /// Some messages of a snapshot. Never empty within a snapshot.
 #[derive(Debug)]
 pub(in crate::mailstore) struct Chunk {
-    /// If not set, computed from `runs` at the first use: to open a mailbox takes only the totals of its chunks.
+    /// If not set, it is computed from `runs` on first use, because opening a mailbox needs only the totals
+    /// of its chunks.
     columns: OnceLock<Columns>,
     runs: Box<[Run]>,
     messages: u32,

@@ -18,7 +18,7 @@ pub(in crate::mailstore) struct CommitDelta {
     pub(in crate::mailstore) uid_validity: u32,
     pub(in crate::mailstore) uid_next: u32,
     pub(in crate::mailstore) changes: Vec<RangeChange>,
-    // The table as of the commit; set if the changed flags may use keywords that no view knows yet.
+    // The keyword table as of the commit; set if the changed flags may use keywords that no view knows yet.
     pub(in crate::mailstore) keywords: Option<Arc<KeywordTable>>,
 }
 

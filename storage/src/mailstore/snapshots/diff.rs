@@ -1,5 +1,5 @@
-//! Compares two snapshots: what to report to a client that knows the older one, and a snapshot that hides
-//! expunges (RFC 9051 §7.5.1). Skips chunks that both share.
+//! Compares two snapshots. Computes what to report to a client that knows the older one, and builds a
+//! snapshot that hides expunges (RFC 9051 §7.5.1). Skips chunks that both snapshots share.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -149,7 +149,7 @@ impl<'a> Iterator for MergeWalk<'a> {
 }
 
 impl Snapshot {
-    /// Returns what to report to a client that knows `self`, so that it knows `newer`.
+    /// Returns the changes that a client with the snapshot `self` needs in order to reach `newer`.
     pub fn diff(&self, newer: &Self) -> SnapshotDiff {
         let mut changes = SnapshotDiff {
             exists: newer.len(),
@@ -200,7 +200,7 @@ impl Snapshot {
         Arc::new(merged.with_chunks(chunks))
     }
 
-    // Returns the flag set, as a number of `table`, of each message of `self` that is not in `newer`.
+    // Returns the flag set, as an id in `table`, of each message of `self` that is not in `newer`.
     fn kept_flags(&self, newer: &Self, table: &mut Arc<FlagSetTable>) -> Vec<FlagSetId> {
         let kept = MergeWalk::new(self, newer).filter_map(|met| match met {
             MergeItem::OnlyOlder(known) => Some(self.table.stored(known.flags())),

@@ -26,7 +26,7 @@ pub(in crate::mailstore) fn with_seen(flags: &StoredFlags, seen: bool) -> Stored
 pub(in crate::mailstore) struct SeenOverlay {
     blocks: BTreeMap<u32, SeenBlock>,
     table: Arc<FlagSetTable>,
-    /// Chunks of the last common snapshot, with those derived from them.
+    /// Each chunk of the last common snapshot, paired with the user's chunk that was derived from it.
     chunks: Vec<(Arc<Chunk>, Arc<Chunk>)>,
 }
 
@@ -44,7 +44,7 @@ impl SeenOverlay {
         self.chunks.retain(|(common, _)| !is_affected(common));
     }
 
-    /// Returns the user's snapshot. Chunks that did not change since the last one are the same.
+    /// Returns the user's snapshot. Chunks that did not change since the last call are reused.
     pub(in crate::mailstore) fn apply(&mut self, common: &Snapshot) -> Snapshot {
         if has_spare_flag_sets(self.table.len(), common) {
             self.table = Arc::default();

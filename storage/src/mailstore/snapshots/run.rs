@@ -34,7 +34,8 @@ impl Run {
         self.modseq.max(self.modseq_at(self.length - 1))
     }
 
-    /// Returns the first `length` messages, at least one, and the others if there are any.
+    /// Splits the run after `length` messages (at least one). Returns the first part, and the rest if there
+    /// is any.
     pub(in crate::mailstore) fn split(self, length: u32) -> (Self, Option<Self>) {
         if length >= self.length {
             return (self, None);

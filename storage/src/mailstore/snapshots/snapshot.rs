@@ -269,8 +269,8 @@ impl Snapshot {
         missing
     }
 
-    /// Returns the MODSEQ that can be relied on if a client names `since`: the same, or 0 if data was lost
-    /// after it, because the client may have seen changes that no longer exist (`docs/decisions/0015`).
+    /// Returns the MODSEQ to use if a client names `since`: `since` itself, or 0 if data was lost after it,
+    /// because the client may have seen changes that no longer exist (`docs/decisions/0015`).
     pub fn certain(&self, since: ModSeq) -> ModSeq {
         reliable_since(since, self.highest_modseq)
     }

@@ -49,7 +49,7 @@ fn apply(snapshot: &Snapshot, model: &mut Model, step: &Step) -> Arc<Snapshot> {
         Step::Store { first, count, flags } => {
             let last = (first + count - 1).min(next.uid_next.saturating_sub(1)).max(first);
             model.range_mut(first..=last).for_each(|(_, state)| *state = (modseq, flags));
-            // Only existing messages, as in a real commit.
+            // Edit only existing messages, as a real commit does.
             if model.range(first..=last).count() as u32 != last - first + 1 {
                 let flags = intern(flags);
                 return apply_each(next, model, first..=last, modseq, flags);

@@ -11,7 +11,7 @@ use crate::mailstore::records::change_log::RangeChange;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::types::ModSeq;
 
-// A table is rebuilt when it has more than two flag sets per message and these.
+// A table is rebuilt when it has more than two flag sets per message plus this many.
 const SPARE_FLAG_SETS: usize = 1024;
 
 /// Changes with the MODSEQ of their commit, ascending.
@@ -72,8 +72,8 @@ fn merge_edits(edits: impl Iterator<Item = RangeEdit>) -> Vec<RangeEdit> {
     standing.into_values().collect()
 }
 
-/// Returns whether a table with this many flag sets should be rebuilt: clients can create them without limit, so
-/// most may be unused.
+/// Returns whether a table with this many flag sets should be rebuilt. Clients can create flag sets without
+/// limit, so most of them may be unused.
 pub(in crate::mailstore) fn has_spare_flag_sets(sets: usize, snapshot: &Snapshot) -> bool {
     sets > SPARE_FLAG_SETS + 2 * snapshot.len() as usize
 }

@@ -49,7 +49,7 @@ async fn mailstore_skips_possibly_lost_ids_once() {
 async fn users_keep_own_seen_marks_after_data_loss() {
     let mut house = Fixture::new().await;
     house.append(house.inbox, 2, &seen()).await;
-    // Some keys of these marks end like the key of the mailbox's counters.
+    // Some keys of a user's own `\Seen` flags end in the same octet as the key of the mailbox's counters.
     let (mailbox, user) = (mailbox_key(house.inbox), AccountId(256));
     house.store.open_with_own_seen(mailbox, user).await.expect("opens");
     data_loss::record_data_loss(&house.db).await.expect("commits");

@@ -45,7 +45,8 @@ async fn large_mailbox_opens_from_checkpoint() {
     house.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!(house.outlined(house.inbox).await.expect("was written").len(), count);
 
-    // A change that no commit made shows what is read: the checkpoint does not include it.
+    // Change a record directly, without a mailbox commit. The checkpoint does not include this change, so the
+    // result shows whether the record or the checkpoint was read.
     let key = keys::message(mailbox_key(house.inbox), 5);
     let value = house.db.begin().get(&key).await.expect("reads").expect("is there");
     let mut message = StoredMessage::decode(&value).expect("own form");

@@ -220,7 +220,7 @@ async fn large_copy_becomes_visible_atomically() {
             newest.changed().await.expect("the view lives");
             let other = store.records(ACCOUNT, archive, Uid::MIN..=Uid::MAX);
             let count = other.try_collect::<Vec<_>>().await.expect("reads").len();
-            // A concurrent delivery may be visible before, but never a part of the copy.
+            // A concurrent delivery may become visible before the copy, but a partial copy is never visible.
             assert!(count <= 1 || count >= COUNT, "{count} seen");
             if view.snapshot().len() as usize > COUNT {
                 return view.snapshot();

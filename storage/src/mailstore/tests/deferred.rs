@@ -112,7 +112,7 @@ async fn damaged_record_does_not_keep_other_deleted_mail() {
     let damage = async |tx: &mut crate::kv::Transaction| {
         tx.set(keys::message(mailbox_key(house.inbox), 2), vec![0xff]);
         tx.set(keys::expunged(mailbox_key(house.archive), 2), vec![0xff]);
-        // Comes before the other tasks.
+        // This damaged key sorts before the other tasks.
         tx.set(DeferredTask::Drain { mailbox: mailbox_key(house.inbox) }.key().slice(..2), Bytes::new());
         Ok(())
     };
@@ -192,7 +192,7 @@ async fn purges_do_not_delay_other_tasks() {
     tasks.wait().await;
 }
 
-/// A program can create and delete as many within the retention time.
+/// A program can create and delete this many mailboxes within the retention time.
 #[tokio::test]
 async fn account_with_many_mailboxes_is_deleted() {
     let house = Fixture::on_disk().await;
@@ -293,7 +293,7 @@ async fn mailbox_short_of_uids_is_renumbered() {
     house.check().await;
 }
 
-/// Its user renames INBOX before the background task has run.
+/// The user renames INBOX before the background task has renumbered it.
 #[tokio::test]
 async fn renamed_inbox_without_uids_accepts_mail() {
     let house = Fixture::new().await;
@@ -319,7 +319,8 @@ async fn empty_bulk_insert_changes_nothing() {
 #[tokio::test]
 async fn outbox_entries_of_earlier_versions_are_deleted() {
     let house = Fixture::new().await;
-    // As earlier versions wrote them: shard, versionstamp, account, mailbox; version 1, MODSEQ before and after.
+    // Outbox entries as earlier versions wrote them. Key: shard, versionstamp, account, mailbox. Value:
+    // version 1, MODSEQ before and after.
     let write = async |tx: &mut crate::kv::Transaction| {
         for shard in [0, 7, 15] {
             let ids = [ACCOUNT.0.to_be_bytes(), house.inbox.0.to_be_bytes()].concat();

@@ -51,7 +51,7 @@ async fn expunged_messages_return_once_with_their_flags() {
     }
     assert_eq!(store.deleted_mail(ACCOUNT).await.expect("lists"), []);
 
-    // The purge of the old records leaves the bodies.
+    // Purging the old records does not delete the bodies.
     fixture.run_tasks_after(20).await;
     assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 0);
     fixture.bodies.run_gc().await.expect("collects");

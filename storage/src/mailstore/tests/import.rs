@@ -1,4 +1,4 @@
-//! Import: every message is stored once, whatever is repeated.
+//! Import: every message is stored once, however often it is sent.
 
 use super::*;
 use crate::Error;
@@ -28,7 +28,7 @@ async fn repeated_import_stores_each_message_once() {
     let known = house.store.imported(ACCOUNT, &[id("a"), id("unknown"), id("c copy")]).await.expect("reads");
     assert_eq!(known, [Some(id("one")), None, Some(id("three"))]);
 
-    // The same message of another source.
+    // The same message from another source.
     let elsewhere = ImportedMessage { source: id("elsewhere"), message: None, ..first[0].clone() };
     let missing = ImportedMessage { copy: id("missing"), ..elsewhere.clone() };
     assert_eq!(import(&[elsewhere, missing]).await, [existed, ImportOutcome::TextNeeded]);

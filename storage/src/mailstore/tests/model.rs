@@ -56,7 +56,7 @@ pub(super) enum Step {
     Two(Given, Given),
     /// A client opens a mailbox and keeps it open.
     Open { mailbox: usize, second: bool },
-    /// A client reconnects that last saw the mailbox some steps ago.
+    /// A client reconnects, having last seen the mailbox some steps ago.
     Return { mailbox: usize, ago: usize },
     /// Writes a mailbox's checkpoint, whether it is due or not.
     Outline { mailbox: usize },
@@ -69,7 +69,7 @@ pub(super) enum Step {
 pub(super) enum Outcome {
     Filed(Vec<u32>),
     Copied(Vec<u32>, Vec<u32>),
-    /// UIDs that were changed, and UIDs that were not because of UNCHANGEDSINCE.
+    /// UIDs that were changed, and UIDs that UNCHANGEDSINCE excluded.
     Stored(Vec<u32>, Vec<u32>),
     Expunged(Vec<u32>),
     Deleted,
@@ -87,7 +87,7 @@ pub(super) struct Done {
 
 fn command() -> impl Strategy<Value = Command> {
     let (mailbox, set) = (0usize..3, (1u32..30, 0u32..12));
-    // Quota for no message, for some, or unlimited.
+    // The quota allows no message, allows some messages, or is unlimited.
     let room = prop::option::weighted(0.3, 0u64..400);
     let unchanged = prop::option::weighted(0.3, 1u32..30);
     prop_oneof![
@@ -308,7 +308,8 @@ pub(super) fn expected(mailboxes: &mut Mailboxes, done: &Done, size: u64) -> Out
     }
 }
 
-/// Whether the command used a bulk insert. That leaves a gap in the UIDs, whose size the store chooses.
+/// Returns the mailbox and the first UID if the command used a bulk insert. A bulk insert leaves a gap in the
+/// UIDs, and the store chooses the size of the gap.
 pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usize, u32)> {
     let (to, filed) = match (&done.command, &done.outcome) {
         (Command::Append { mailbox, .. }, Outcome::Filed(filed)) => (*mailbox, filed),

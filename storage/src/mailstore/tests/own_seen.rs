@@ -1,5 +1,5 @@
-//! `\Seen` of each user: the owner and two others change a mailbox on two nodes. Clients that synchronize by MODSEQ know
-//! the same as a naive model.
+//! `\Seen` of each user: the owner and two others change a mailbox on two nodes. Clients that synchronize by
+//! MODSEQ must end up with the same state as a naive model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ struct Run {
     house: Fixture,
     second: MailStore,
     clients: [Client; 3],
-    /// Messages with the flag, as each user sees them. `\Flagged` is the same for all.
+    /// Messages with `\Seen`, as each user sees them. `\Flagged` is the same for all.
     seen: [BTreeSet<u32>; 3],
     flagged: BTreeSet<u32>,
     present: BTreeSet<u32>,

@@ -125,8 +125,8 @@ async fn hidden_blocks(house: Fixture, engine: &FaultyEngine) {
     }
 }
 
-/// Also if the engine is unavailable in between, and on a single node, where views are not checked against
-/// the store.
+/// The delivery succeeds even if the engine is unavailable between the commits, and even on a single node,
+/// where views are not checked against the store.
 #[tokio::test]
 async fn delivery_succeeds_after_repeated_unknown_commits() {
     let engine = FaultyEngine::new(1);
@@ -173,7 +173,7 @@ async fn batched_deliveries_fail_together_during_outage() {
     let deliver = async |message: NewMessage| house.store.deliver(delivery(message)).await;
     let results = futures::future::join_all(messages.iter().cloned().map(deliver)).await;
     assert!(results.iter().all(|result| matches!(result, Err(Error::Unavailable(_)))), "{results:?}");
-    // This one fails because of the second of them.
+    // This delivery hits the second of the two scripted failures.
     assert!(matches!(deliver(messages[0].clone()).await, Err(Error::Unavailable(_))));
     deliver(messages[0].clone()).await.expect("the engine is back");
     house.check().await;

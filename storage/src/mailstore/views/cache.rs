@@ -48,8 +48,8 @@ impl ViewCache {
         let current =
             if view.has_snapshot() { view.refresh().await.map(|_| ()) } else { view.catch_up().await };
         match current {
-            // Only a missing mailbox removes the view: other callers may be waiting for the same one, and
-            // will read it after any other error.
+            // Only `NotFound` removes the view. After any other error it stays, because other callers may be
+            // waiting for the same view and will try to load it themselves.
             Err(error @ Error::NotFound(_)) => {
                 self.forget(&view);
                 Err(error)
@@ -72,7 +72,8 @@ impl ViewCache {
         Ok(view)
     }
 
-    // Summing up all views is slow, so it happens only for every 64th view, and in the background.
+    // Summing up the memory of all views is slow, so it happens only for every 64th view, and periodically in
+    // the background.
     fn ensure_capacity(&self, views: &mut HashMap<MailboxKey, Arc<View>>) -> Result<()> {
         if views.len() >= self.most_views {
             self.evict_idle(views, self.most_views - self.most_views.div_ceil(8));
@@ -153,8 +154,8 @@ impl ViewCache {
     }
 }
 
-// Deltas may arrive out of order for a moment. If one is still missing after that, the store is read, so that
-// sessions in IDLE are notified.
+// Deltas may arrive slightly out of order. If a delta is still missing after a yield, the store is read, so
+// that sessions in IDLE are notified.
 fn catch_up_soon(view: Arc<View>) {
     let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
     runtime.spawn(async move {

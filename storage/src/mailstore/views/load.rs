@@ -78,7 +78,8 @@ pub(in crate::mailstore) async fn from_checkpoint(
     }
 }
 
-// Reads in steps, each in a transaction of its own. Changes between them are taken from the change log.
+// Reads in steps, each in a transaction of its own. Changes made between the steps are taken from the change
+// log.
 async fn from_records(
     db: &Database,
     mut tx: Transaction,

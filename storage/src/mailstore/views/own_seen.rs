@@ -1,4 +1,5 @@
-//! The `\Seen` flags that a user has in an open mailbox of another one, and the snapshots with them.
+//! The `\Seen` flags that a user has in another user's open mailbox, and the snapshots that include these
+//! flags.
 
 use std::sync::Arc;
 

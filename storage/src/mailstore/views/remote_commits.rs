@@ -22,8 +22,8 @@ impl View {
         told
     }
 
-    /// Returns whether the task that watches other nodes may end: nothing has subscribed meanwhile, or
-    /// another task has taken over.
+    /// Returns whether the task that watches other nodes may end: true if no session has subscribed
+    /// meanwhile, or if another task has taken over.
     fn stop_watching(&self) -> bool {
         self.follows_others.store(false, Ordering::Release);
         self.modseq_updates.is_closed() || self.follows_others.swap(true, Ordering::AcqRel)

@@ -10,7 +10,7 @@ use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::types::AccountId;
 use crate::{Error, Result};
 
-/// How often a mailbox is read again that the user changes meanwhile in other sessions.
+/// Maximum number of times that a mailbox is read while other sessions of the user keep changing it.
 const ATTEMPTS: usize = 20;
 
 /// A view for one user; cheap to clone.
@@ -57,8 +57,9 @@ impl UserView {
         for _ in 0..ATTEMPTS {
             let common = self.view.refresh().await?;
             loaded.load(&mut self.view.db.begin(), (self.view.mailbox, own.user)).await?;
-            // The flags were read after the common snapshot. If the user's last change is not later than that, there
-            // was none in between, and both belong to the snapshot's HIGHESTMODSEQ.
+            // The flags were read after the common snapshot. If the user's last change is not newer than that
+            // snapshot, no change happened between the two reads. So flags and snapshot both show the state
+            // at the snapshot's HIGHESTMODSEQ.
             if loaded.modseq() > common.highest_modseq.0 {
                 continue;
             }

@@ -30,7 +30,7 @@ pub struct View {
     // Deltas that wait for an earlier one, by the MODSEQ that they start from. The lock also serializes
     // changes of `current`.
     pending: Mutex<BTreeMap<u64, CommitDelta>>,
-    // Commits may be missing that no delta will bring.
+    // Set if the view may lack commits for which no delta will arrive.
     stale: AtomicBool,
     invalidated: AtomicBool,
     catching_up: tokio::sync::Mutex<()>,
@@ -165,7 +165,7 @@ impl View {
     /// Reads what is missing: from the change log if that reaches back far enough, else the whole mailbox.
     pub(in crate::mailstore) async fn catch_up(&self) -> Result<()> {
         let _turn = self.catching_up.lock().await;
-        // Cleared first, so that a commit missed during the read sets it again.
+        // Clear the flag before reading, so that a commit that is missed during the read sets it again.
         self.stale.store(false, Ordering::Release);
         match self.read_missing().await {
             Ok(()) => Ok(()),
@@ -218,8 +218,8 @@ impl View {
         }
     }
 
-    // Replaces the snapshot by one as of `modseq`, unless the current one is as new, then applies waiting
-    // deltas.
+    // Replaces the snapshot by one as of `modseq`, unless the current one is at least as new. Then applies
+    // waiting deltas.
     fn replace_snapshot(&self, make: impl Fn(&Snapshot) -> Arc<Snapshot>, modseq: ModSeq) {
         let mut pending = self.pending.lock();
         let current = self.current.load_full();

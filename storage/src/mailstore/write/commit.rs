@@ -28,8 +28,8 @@ impl MailStore {
         self.update_views_after(scope, self.inner.db.run_idempotent(commit)).await
     }
 
-    /// Like [`Self::commit_idempotent`], for closures that record nothing and must not be applied twice if a
-    /// commit's outcome is unknown.
+    /// Like [`Self::commit_idempotent`], for closures that do not record their results and must not be
+    /// applied twice if a commit's outcome is unknown.
     pub(in crate::mailstore) async fn commit_exactly_once<T, F>(
         &self,
         scope: &[MailboxKey],
@@ -76,9 +76,10 @@ impl MailStore {
         T: Send,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
     {
-        // The result of the last run. If a later run finds that an earlier one was committed, the runs in
-        // between read the same state as that one (they conflicted with its writes), so their result is the
-        // same. This holds only if the closure takes nothing from clocks or random numbers.
+        // Holds the result of the last run. Suppose that a later run finds that an earlier run was committed.
+        // The runs in between read the same state as the committed one (which is why they conflicted with its
+        // writes), so their result is the same. This holds only if the closure takes nothing from clocks or
+        // random numbers.
         let last = Mutex::new(None);
         let once = async |tx: &mut Transaction| {
             let result = body.call(tx).await?;
@@ -90,7 +91,8 @@ impl MailStore {
     }
 }
 
-/// Marks views stale on drop unless the commit's outcome is known. Also covers a cancelled caller.
+/// Marks views stale on drop unless the commit's outcome is known. So the views are also marked if the caller
+/// is cancelled.
 struct StaleViewGuard<'a> {
     views: &'a ViewCache,
     scope: &'a [MailboxKey],

@@ -13,11 +13,12 @@ use crate::types::{MailboxKey, Timestamp, Uid};
 #[derive(Debug, Clone, Copy)]
 pub(in crate::mailstore) struct ExpungeInfo {
     pub(in crate::mailstore) at: Timestamp,
-    /// Moved to another mailbox of the account.
+    /// Whether the message was moved to another mailbox of the account.
     pub(in crate::mailstore) moved: bool,
 }
 
-/// Moves a message's record and its reference to the body from `M` to `Y`. The summary stays where it is.
+/// Moves a message's record and its reference to the body from the subspace of messages (`M`) to that of
+/// expunged messages (`Y`). The summary stays where it is.
 pub(in crate::mailstore) fn retain_expunged(
     tx: &mut Transaction,
     bodies: &BodyStore,

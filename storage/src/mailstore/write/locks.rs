@@ -46,7 +46,8 @@ impl Drop for MailboxLockGuard {
     fn drop(&mut self) {
         self.guard = None;
         let mut lines = self.locks.0.lock();
-        // The map itself holds one reference. While it is locked, no other task can take another one.
+        // The map itself holds one reference. While the map is locked, no other task can take a new
+        // reference.
         if lines.get(&self.key).is_some_and(|line| Arc::strong_count(line) == 1) {
             lines.remove(&self.key);
         }

@@ -1,5 +1,5 @@
-//! Changes one mailbox within a transaction. All operations that add, change or remove messages end here, so
-//! that UIDs, MODSEQs, counters, usage and change log always agree.
+//! Changes one mailbox within a transaction. All operations that add, change or remove messages go through
+//! this module, so that UIDs, MODSEQs, counters, usage and change log always agree.
 
 use std::sync::Arc;
 
@@ -63,8 +63,8 @@ impl KeywordTableEdit {
         Arc::make_mut(table).encode_flags(flags)
     }
 
-    /// Writes the table if it grew. Returns it if it was loaded, even unchanged: an earlier commit may have
-    /// added keywords that no view knows.
+    /// Writes the table if it grew. Returns the table whenever it was loaded, even if it is unchanged,
+    /// because an earlier commit may have added keywords that no view knows.
     pub(in crate::mailstore) fn save(
         self,
         tx: &mut Transaction,
@@ -79,14 +79,14 @@ impl KeywordTableEdit {
 }
 
 /// A mailbox that a transaction is changing. The counters are read with a conflict, which serializes the
-/// commits of a mailbox; everything else in the mailbox may therefore be a snapshot read.
+/// commits of a mailbox; all other keys of the mailbox can therefore be read without a conflict.
 pub(in crate::mailstore) struct MailboxEdit {
     pub(in crate::mailstore) mailbox: MailboxKey,
     before: Counters,
     pub(in crate::mailstore) counters: Counters,
     pub(in crate::mailstore) reservation: Option<UidReservation>,
     pub(in crate::mailstore) keywords: KeywordTableEdit,
-    // By UID, each at most once; sorted at the end.
+    // Changes by UID, with each UID at most once. `finish` sorts them.
     changes: Vec<(u32, Option<StoredFlags>)>,
     modseq: ModSeq,
     touched: bool,
@@ -128,8 +128,8 @@ impl MailboxEdit {
         self.keywords.store(tx, self.mailbox, flags).await
     }
 
-    /// Returns the UID of the next message. `Overloaded` if the mailbox has used up all UIDs: senders keep their mail
-    /// until a background task has renumbered it.
+    /// Returns the UID of the next message. `Overloaded` if the mailbox has used up all UIDs. That error is
+    /// temporary, so senders keep their mail until a background task has renumbered the mailbox.
     pub(in crate::mailstore) fn next_uid(&self) -> Result<Uid> {
         let uid = self.counters.uid_next;
         if self.reservation.is_some_and(|reservation| reservation.first_uid <= uid) {
@@ -218,7 +218,8 @@ impl MailboxEdit {
         self.touched = true;
     }
 
-    /// Makes [`Self::finish`] use up the MODSEQ even if no message changed: only one user's `\Seen` flags did.
+    /// Records that a user's own `\Seen` flags changed, so that [`Self::finish`] assigns a MODSEQ even if no
+    /// message changed.
     pub(in crate::mailstore) fn own_flags_changed(&mut self) {
         self.has_own_changes = true;
     }
@@ -279,7 +280,7 @@ impl MailboxEdit {
             tx.set(DeferredTask::Outline { mailbox }.key(), Bytes::new());
         }
         if self.counters.needs_new_uids() {
-            // Keeps the state of a task that has begun.
+            // Unlike `set`, `max` with 0 keeps the value of a task that has already begun.
             tx.max(DeferredTask::Renumber { mailbox }.key(), 0);
         }
         schedule_after_commit(tx, mailbox, (self.before.uid_next, self.counters.uid_next));

@@ -18,8 +18,9 @@ pub(in crate::mailstore) struct MessageBatch {
 }
 
 impl MessageBatch {
-    /// Reads up to `most_messages` messages of about `most_octets`, and returns the position after them. The
-    /// records are read with a conflict, so that their bodies exist until the commit.
+    /// Reads up to `most_messages` messages, with summaries of about `most_octets` in total, and returns the
+    /// position after them. The records are read with a conflict, so that their bodies exist until the
+    /// commit.
     pub(in crate::mailstore) async fn read<'a>(
         tx: &mut Transaction,
         pick: MessageCursor<'a>,

@@ -33,8 +33,8 @@ impl<'a> MessageCursor<'a> {
         Self { after: uid.get(), ..self }
     }
 
-    /// Reads the `M` values of up to `limit` messages. Also returns the position after them, `None` at the
-    /// end.
+    /// Reads the encoded records of up to `limit` messages. Also returns the position after them, `None` at
+    /// the end.
     pub(in crate::mailstore) async fn read(
         self,
         tx: &mut Transaction,
@@ -48,7 +48,8 @@ impl<'a> MessageCursor<'a> {
             if first > last {
                 continue;
             }
-            // Those read by themselves are read together.
+            // Isolated UIDs are collected in `single` and read concurrently. Read them before a range, or
+            // when a limit is reached.
             if first < last || messages.len() + single.len() == limit || reads == PICK_READS {
                 self.read_single(tx, &mut single, snapshot, &mut messages).await?;
             }
@@ -104,7 +105,8 @@ impl<'a> MessageCursor<'a> {
     }
 }
 
-/// Reads the `E` values of existing messages in order of UID, until they exceed `most_octets` together.
+/// Reads the encoded summaries of existing messages in order of UID, until they exceed `most_octets`
+/// together.
 pub(in crate::mailstore) async fn read_summaries(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -136,7 +138,7 @@ pub(in crate::mailstore) async fn read_summaries(
             let Some((key, value)) = pairs.next().await? else { break };
             let uid = keys::uid_of(&key)?.get();
             // Every message has a summary. If one were missing, an empty one takes its place, so that the
-            // others still match their messages.
+            // other summaries still line up with their messages.
             (next..uid).for_each(|_| summaries.push(encode_summary(&[], &[])));
             octets += value.len();
             summaries.push(value);

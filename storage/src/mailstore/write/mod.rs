@@ -1,4 +1,4 @@
-//! What the commands that change a mailbox share.
+//! Code shared by the commands that change a mailbox.
 
 pub(in crate::mailstore) mod bulk_insert;
 pub(in crate::mailstore) mod commit;

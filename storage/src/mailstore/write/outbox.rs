@@ -1,5 +1,5 @@
-//! The outbox: one key per mailbox commit, for readers that follow all mailboxes, such as a standby, push or a
-//! search index. There are none yet, so nothing is written until one registers.
+//! The outbox: one key per mailbox commit, for readers that follow all mailboxes, such as a standby, push or
+//! a search index. Nothing is written until a reader registers, and no such reader exists yet.
 
 use std::sync::atomic::Ordering;
 

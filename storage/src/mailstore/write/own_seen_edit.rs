@@ -1,5 +1,5 @@
-//! Changes the `\Seen` flags that a user has in a mailbox of another one. The commits of a mailbox are serialized by
-//! its counters, so these are snapshot reads.
+//! Changes the `\Seen` flags that a user has in another user's mailbox. The commits of a mailbox are
+//! serialized by its counters, so the flags can be read without a conflict.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl OwnSeenEdit {
         Ok(Self { mailbox, user, blocks, changes: BTreeMap::new() })
     }
 
-    /// Returns whether the user has seen the message, and the MODSEQ of that.
+    /// Returns whether the user has seen the message, and the MODSEQ of the user's last change to it.
     pub(in crate::mailstore) fn of(&self, uid: Uid) -> (bool, u64) {
         let block = self.blocks.get(&(uid.get() / BLOCK_UIDS));
         block.map_or((false, 0), |block| block.of(uid.get()))

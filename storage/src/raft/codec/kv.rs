@@ -135,7 +135,8 @@ impl Wire for Error {
             Self::Overloaded(text) => (8, text.as_ref()),
             Self::DiskFull(text) => (9, text.as_ref()),
             Self::Unavailable(text) => (10, text.as_ref()),
-            // Only that node shuts down: the caller can use another.
+            // Only the responding node is shutting down, so the caller gets `Unavailable` and can use another
+            // node.
             Self::Closed => (10, "the node is shutting down"),
             Self::Corrupt(text) => (12, text.as_ref()),
         };

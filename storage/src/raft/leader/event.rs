@@ -1,4 +1,4 @@
-//! What the commit thread is notified of, besides new commits.
+//! Events that the commit thread receives in addition to new commits.
 
 /// Events for the commit thread.
 pub(in crate::raft) enum Event {

@@ -1,4 +1,4 @@
-//! Notices that this node's disk confirms nothing, and then gives up the leadership.
+//! Detects that this node's disk no longer confirms writes, and then gives up the leadership.
 
 use std::sync::Weak;
 use std::time::{Duration, Instant};
@@ -8,8 +8,8 @@ use openraft::async_runtime::WatchReceiver;
 use crate::limits;
 use crate::raft::group::Group;
 
-/// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms nothing,
-/// or its tree is stalled by errors. Ends with the group.
+/// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms no
+/// writes, or its tree is stalled by errors. Ends with the group.
 pub(in crate::raft) async fn check_leader_health(group: Weak<Group>) {
     let mut ticks = tokio::time::interval(limits::RAFT_HEALTH_INTERVAL);
     let (mut synced, mut well_at) = (0, Instant::now());
@@ -17,7 +17,7 @@ pub(in crate::raft) async fn check_leader_health(group: Weak<Group>) {
         ticks.tick().await;
         let Some(here) = group.upgrade() else { return };
         if here.raft.metrics().borrow_watched().running_state.is_err() {
-            // A stopped group uses the other voters.
+            // A stopped group uses the other voters, so the state of its disk no longer matters.
             *here.disk_silent_since.lock() = None;
             return;
         }
@@ -49,8 +49,8 @@ impl Group {
         *since = is_silent.then(|| since.unwrap_or_else(Instant::now));
     }
 
-    /// Returns for how long this node's disk has confirmed nothing although the log has new entries; zero if
-    /// it works. Such a node cannot be relied on, even if some of its commits reach another leader.
+    /// Returns for how long this node's disk has confirmed no writes although the log has new entries; zero
+    /// if the disk works. Such a node cannot be relied on, even if some of its commits reach another leader.
     pub fn disk_silence(&self) -> Duration {
         self.disk_silent_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }

@@ -32,7 +32,7 @@ async fn follow_on(raft: &Raft<Types, StateMachine>, state: &ReplicaState) {
                 Some(term) if wait_ready_to_lead(raft, state, term).await => {
                     state.inbox.send_event(Event::Lead(term))
                 }
-                // openraft has stopped and reports this node as the leader for ever.
+                // openraft has stopped, and would keep reporting this node as the leader forever.
                 Some(_) if raft.metrics().borrow_watched().running_state.is_err() => return,
                 Some(_) => continue,
             }

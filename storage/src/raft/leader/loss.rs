@@ -12,8 +12,8 @@ use crate::raft::type_config::Vote;
 
 impl Group {
     /// Reacts to a disconnected node. If it is the leader, this voter drops its lease and starts a pre-vote
-    /// instead of waiting for the election timeout. An election follows only if a majority misses the leader;
-    /// otherwise nothing changes.
+    /// instead of waiting for the election timeout. An election follows only if a majority has lost contact
+    /// with the leader; otherwise nothing changes.
     pub(in crate::raft) async fn misses(&self, node: NodeId) {
         let Some(vote) = self.vote_for(node) else { return };
         // A leadership transfer that names the leader itself makes no node a candidate, but drops this
@@ -37,8 +37,8 @@ impl Group {
         }
     }
 
-    /// Returns this voter's vote if that node leads by it. `None` while this folder is not a member: see
-    /// `watch_membership`.
+    /// Returns this voter's vote if `node` is the leader according to that vote. `None` while this folder is
+    /// not a member: see `watch_membership`.
     fn vote_for(&self, node: NodeId) -> Option<Vote> {
         if !self.is_member() {
             return None;
@@ -48,7 +48,7 @@ impl Group {
         (metrics.current_leader == Some(node.0)).then_some(metrics.vote)
     }
 
-    /// Returns this voter's rank among the remaining ones, by which their pre-votes are staggered.
+    /// Returns this voter's rank among the voters other than `node`. The rank staggers their pre-votes.
     fn election_rank(&self, node: NodeId) -> u32 {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -1,5 +1,5 @@
-//! What a leader does: proposes write batches, and gives up the lead when its disk fails. How a lost leader is
-//! replaced.
+//! The leader's tasks: proposing write batches, and giving up the leadership when its disk fails. Also the
+//! replacement of a lost leader.
 
 pub(in crate::raft) mod event;
 pub(in crate::raft) mod health;

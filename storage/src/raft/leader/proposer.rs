@@ -1,6 +1,7 @@
-//! The leader's commit thread. Checks waiting transactions for conflicts, also with those in flight, and
-//! proposes the writes of the successful ones as one entry, with at most two entries in flight. On other
-//! nodes it rejects commits with `NotLeader`, and callers go to the leader.
+//! The leader's commit thread. Checks waiting transactions for conflicts, including conflicts with
+//! transactions in flight, and proposes the writes of the successful ones as one entry, with at most two
+//! entries in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`, and
+//! callers go to the leader.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -19,7 +20,7 @@ use crate::raft::storage::state_machine::{ReplicaState, StateMachine};
 use crate::raft::type_config::{ApplyOutcome, Proposal, Types};
 use crate::{Error, Result};
 
-/// Most entries that are proposed and not yet applied.
+/// Maximum entries that are proposed and not yet applied.
 const IN_FLIGHT: usize = 2;
 
 /// State of the commit thread.
@@ -33,7 +34,7 @@ pub(in crate::raft) struct Proposer {
     next_term: Option<u64>,
     in_flight: Vec<(u64, Waiters)>,
     next_number: u64,
-    // A proposal failed: nothing is proposed until none is in flight.
+    // Set after a proposal has failed. Nothing more is proposed until no proposal is in flight.
     has_failed: bool,
 }
 
@@ -149,8 +150,8 @@ impl Proposer {
     }
 }
 
-/// Reports a proposal's outcome when it is dropped, so also if the runtime ends before the outcome is known
-/// (`Unknown`).
+/// Reports a proposal's outcome when this value is dropped. So if the runtime ends before the outcome is
+/// known, `Unknown` is still reported.
 struct OutcomeReporter {
     inbox: Arc<CommitQueue<Event>>,
     number: u64,

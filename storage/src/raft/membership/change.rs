@@ -51,10 +51,11 @@ impl Group {
         self.run_on_leader(AdminCommand::AddLearner(node.0)).await
     }
 
-    /// Makes the node a voter, as a learner first: see [`Group::add_learner`]. `Unavailable` if it does not
-    /// catch up in time: copying continues, and a later call resumes there.
+    /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). `Unavailable`
+    /// if it does not catch up in time. Copying then continues, and a later call completes the change.
     ///
-    /// If the node has replaced the folder of a member, both calls remove that member first.
+    /// If the node has replaced the folder of a member, this function and [`Group::add_learner`] remove that
+    /// member first.
     pub async fn add_voter(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddVoter(node.0)).await
     }
@@ -64,9 +65,9 @@ impl Group {
         self.run_on_leader(AdminCommand::Remove(node.0)).await
     }
 
-    /// Makes `new` a voter and removes the voter `old`, in one change, so that no majority of the others has
-    /// to wait for `old` meanwhile. Only the leader can do this: `Unavailable` on other members, and while
-    /// `new` is still copying.
+    /// Makes `new` a voter and removes the voter `old`, in one change, so that there is no intermediate set
+    /// of voters whose majority has to wait for `old`. Only the leader can do this: `Unavailable` on other
+    /// members, and while `new` is still copying.
     pub async fn replace_voter(&self, old: NodeId, new: NodeId) -> Result<()> {
         let replaced = async {
             self.catch_up(new.0).await?;
@@ -80,7 +81,7 @@ impl Group {
     }
 
     /// Makes the voter a learner: it keeps a current replica and has no vote. Only the leader can do this:
-    /// `Unavailable` on other members. The leader itself transfers its leadership instead.
+    /// `Unavailable` on other members. If `node` is the leader itself, it only transfers its leadership.
     pub async fn demote(&self, node: NodeId) -> Result<()> {
         if node == self.config.node {
             self.transfer_to_best().await;
@@ -94,16 +95,18 @@ impl Group {
         self.as_leader(demoted.await)
     }
 
-    /// Returns whether a change of voters has had only the first of its two steps. Until the second, commits
-    /// need a majority of the old voters too. It stays like that if the leader stops between them.
+    /// Returns whether only the first of the two steps of a change of voters is done (joint consensus). Until
+    /// the second step, commits also need a majority of the old voters. The group stays in this state if the
+    /// leader stops between the steps.
     pub fn has_unfinished_change(&self) -> bool {
         self.raft.metrics().borrow_watched().membership_config.membership().get_joint_config().len() > 1
     }
 
-    /// Makes the second step of such a change. Only the leader can do this: `Unavailable` on other members.
+    /// Performs the second step of an unfinished change of voters. Only the leader can do this: `Unavailable`
+    /// on other members.
     pub async fn finish_change(&self) -> Result<()> {
         let finished = self.change_members(|raft| async move {
-            // No further voter: this leads to the voters of the first step.
+            // An empty change moves the group to the new voters that the first step named.
             let change = ChangeMembers::<u64, MemberInfo>::AddVoterIds(BTreeSet::new());
             raft.change_membership(change, true).await
         });
@@ -195,12 +198,12 @@ impl Group {
         metrics.last_log_index.is_none() && metrics.membership_config.nodes().next().is_none()
     }
 
-    /// Removes the member whose folder its node has replaced: it was an old copy, and will not vote again.
-    /// Until the removal is committed, the new folder counts for nothing.
+    /// Removes a member if its node has replaced the member's folder. That folder was an old copy and will
+    /// not vote again. The new folder takes no part in the group until the removal is committed.
     async fn remove_replaced_member(&self, node: u64) -> Result<(), ChangeError> {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let Some(member) = members.get_node(&node) else { return Ok(()) };
-        // A member that does not answer keeps its place.
+        // A member that does not answer stays in the group.
         let Ok(replica) = self.identify(NodeId(node)).await else { return Ok(()) };
         if has_replaced(member.incarnation, replica.incarnation) {
             tracing::warn!(
@@ -230,8 +233,8 @@ impl Group {
         self.change_members(move |raft| async move { raft.add_learner(node, voter, false).await }).await
     }
 
-    /// Waits until this leader has applied all that was committed before: that includes the history of
-    /// members.
+    /// Waits until this leader has applied everything that was committed before the call, so that its
+    /// membership history is current.
     async fn wait_caught_up(&self) -> Result<(), ChangeError> {
         let next = match self.read_index_local().await {
             Response::ReadIndex(next) => next,
@@ -350,7 +353,8 @@ impl Group {
         let (begin, silence) = (Instant::now(), self.config.timing.election_max * 2);
         let mut attempt = begin;
         while self.current_leader() != Some(NodeId(to)) {
-            // A node whose connections were interrupted just before may answer the next heartbeat.
+            // If the node's connections were interrupted just before the call, it may still answer the next
+            // heartbeat. So wait before treating it as silent.
             let is_silent = begin.elapsed() > silence && !self.has_answered(to, silence);
             if is_silent || begin.elapsed() > silence * 2 {
                 let text = format!("node {to} did not take over");
@@ -394,8 +398,8 @@ impl Group {
         }
     }
 
-    /// If this node leads, transfers the leadership to the answering voter with the smallest lag; among equals
-    /// to the next one by id, after the highest to the lowest.
+    /// If this node leads, transfers the leadership to the answering voter with the smallest lag. If several
+    /// have the same lag, it picks the next id after its own, wrapping around from the highest to the lowest.
     pub(in crate::raft) async fn transfer_to_best(&self) {
         if self.current_leader() != Some(self.config.node) {
             return;

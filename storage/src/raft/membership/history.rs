@@ -1,5 +1,5 @@
-//! Membership history of a group: current members and all former ones. Stored in the tree with the entries
-//! that it applies.
+//! Membership history of a group: current members and all former ones. It is stored in the tree, together
+//! with the applied log entries.
 
 use std::collections::BTreeMap;
 
@@ -42,8 +42,8 @@ impl MemberHistory {
         era_of(self.members.membership())
     }
 
-    /// If a lone survivor continued the group, invalidates the folders of all others: their state may differ
-    /// from the group's.
+    /// If a lone survivor continued the group, invalidates the folders of all other nodes, because their
+    /// state may differ from the group's.
     pub(in crate::raft) fn invalidate_others(&mut self, members: &GroupMembership) {
         if era_of(members) > self.era() {
             self.known.values_mut().for_each(|known| *known = NO_INCARNATION);
@@ -59,7 +59,8 @@ impl MemberHistory {
     }
 
     /// Checks that the folder may be a member under this id. `Exists` if another folder has or had the id,
-    /// unless this one has replaced it: a member that lags learns of that from the new folder itself.
+    /// unless this folder has replaced that one. The exception is needed because a lagging member first
+    /// learns of the replacement from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {
@@ -72,7 +73,7 @@ impl MemberHistory {
     }
 }
 
-/// Returns the recovery epoch of a membership, which is the highest of its members.
+/// Returns the recovery epoch of a membership, which is the highest epoch among its members.
 pub(in crate::raft) fn era_of(members: &GroupMembership) -> u64 {
     members.nodes().map(|(_, voter)| voter.era).max().unwrap_or(0)
 }

@@ -15,7 +15,7 @@ use crate::raft::rpc::transport::NodeId;
 use crate::raft::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 use crate::{Error, Result, limits};
 
-/// What the survivor has. Later commits that the lost majority acknowledged are lost.
+/// The state that the survivor holds. Later commits that the lost majority acknowledged are lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SurvivorState {
     /// Number of entries in its log. Entries that were never acknowledged are kept too.
@@ -28,7 +28,7 @@ pub struct SurvivorState {
     pub voters: Vec<NodeId>,
 }
 
-/// Returns what this node has. The group must be closed on this node.
+/// Returns the state that this node holds. The group must be closed on this node.
 pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
     let mut closed = OfflineGroup::open(config).await?;
     let remains = closed.remains().await;
@@ -75,9 +75,10 @@ impl OfflineGroup {
         Ok(members.effective().membership().clone())
     }
 
-    /// Appends two entries in a new term: a record of the data loss, then a membership with only this node. If a crash
-    /// leaves only the first, repeat the recovery before any other voter starts: this log has the highest term, so this
-    /// node could win an election although it may lack entries that the others acknowledged.
+    /// Appends two entries in a new term: a record of the data loss, then a membership with only this node.
+    /// If a crash leaves only the first entry, the recovery must be repeated before any other voter starts.
+    /// The reason is that this log now has the highest term, so this node could win an election although it
+    /// may lack entries that the others acknowledged.
     async fn append_recovery(&mut self, NodeId(node): NodeId) -> Result<()> {
         let last = self.log.get_log_state().await?.last_log_id;
         let voted = self.log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
@@ -95,7 +96,7 @@ impl OfflineGroup {
         appended.map_err(|error| Error::Unavailable(error.to_string().into()))
     }
 
-    /// Returns the data loss as a proposal, at a version that no client has seen.
+    /// Returns a proposal that records the data loss, at a version that no client has seen.
     fn noted_loss(&self, term: u64) -> Result<Proposal> {
         let version = Version(self.last_version()? + limits::SKIPPED_VERSIONS);
         let mut builder = WriteBatchBuilder::new(&Proposal::head(term), version);
@@ -103,8 +104,8 @@ impl OfflineGroup {
         Ok(Proposal(builder.finish()))
     }
 
-    /// Returns the version of the last transaction in the log that the tree's files do not contain, else the
-    /// tree's.
+    /// Returns the version of the last transaction in the log, or the tree's version if the tree's files
+    /// contain all transactions.
     fn last_version(&self) -> Result<u64> {
         let store = self.state.store();
         let end = self.log.last().map_or(0, |last| last.index + 1);

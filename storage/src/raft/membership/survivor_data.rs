@@ -1,4 +1,5 @@
-//! Reads what a node would continue with as the only survivor, before an operator accepts what would be lost.
+//! Reads the data with which a node would continue as the only survivor, so that an operator can see what
+//! would be lost before accepting it.
 
 use std::sync::Arc;
 
@@ -27,8 +28,8 @@ impl SurvivorData {
         OfflineGroup::open(config).await.map(Self)
     }
 
-    /// Returns a transaction that sees all log entries, and can only read. Values of the last entries that the log keeps
-    /// apart, such as message bodies, are left out with their keys.
+    /// Returns a read-only transaction that sees all log entries. Separated values of entries that are not
+    /// applied yet, such as message bodies, are omitted together with their keys.
     pub fn begin(&self) -> Result<Transaction> {
         let store = self.0.state.store();
         let mut tx = read_replica(Arc::new(PersistedTree(store.clone()))).begin();
@@ -71,7 +72,8 @@ impl SurvivorData {
     }
 }
 
-/// Adds a write. Copies its octets: they are parts of whole log entries, which would stay in memory.
+/// Adds a write to the transaction. Copies its octets, because they are slices of whole log entries, which
+/// would otherwise stay in memory.
 fn add(tx: &mut Transaction, write: &WriteOp) {
     let copy = |octets: &Bytes| Bytes::copy_from_slice(octets);
     match write {

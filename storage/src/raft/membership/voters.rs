@@ -1,4 +1,4 @@
-//! Follows the members of the group: keeps the list of voters current to which this node sends requests, and
+//! Follows the membership of the group. Updates the list of voters to which this node sends requests, and
 //! lets this node start elections once it is a member.
 
 use std::sync::Weak;
@@ -11,7 +11,8 @@ use crate::raft::rpc::transport::NodeId;
 /// Reports the current voters to the router and the remote engine. Ends with the group.
 ///
 /// Allows elections once this folder is a member. A folder that replaces an old copy first receives the
-/// group's history, in which the old copy may have been the only voter: it would elect itself at once.
+/// group's history, in which the old copy may have been the only voter. If elections were allowed earlier,
+/// the node would then elect itself at once.
 pub(in crate::raft) async fn watch_membership(group: Weak<Group>) {
     let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
     loop {

@@ -1,4 +1,4 @@
-//! Sends one request about a group and returns its response.
+//! Sends one request for a group and returns its response.
 
 use std::sync::Arc;
 

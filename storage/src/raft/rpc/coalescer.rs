@@ -1,5 +1,5 @@
 //! Coalesces identical requests of many callers. A caller that arrives while a request is in flight gets the
-//! response of the next one, which starts after the call.
+//! response of the next request, so that the response is never older than its call.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -58,8 +58,8 @@ impl<T: Clone + Send + 'static> Coalescer<T> {
     }
 }
 
-/// Requests in flight. If the task ends early (panic), all waiting callers get `Closed` and the next caller
-/// starts anew.
+/// Guard of the task that sends the requests. If the task ends early (panic), all waiting callers get
+/// `Closed` and the next caller starts anew.
 struct Running<T> {
     rounds: Arc<Coalescer<T>>,
     is_over: bool,

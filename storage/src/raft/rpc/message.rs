@@ -74,7 +74,7 @@ impl Request {
     pub(in crate::raft) fn lane(&self) -> Channel {
         match self {
             Self::Append(append) if !append.entries.is_empty() => Channel::Log,
-            // `Identify` also goes to nodes that do not know the sender yet.
+            // `Introduce` uses this channel because it also goes to nodes that do not know the sender yet.
             Self::Append(_) | Self::Vote(_) | Self::PreVote(_) | Self::Lead(_) | Self::Introduce(()) => {
                 Channel::Votes
             }
@@ -104,7 +104,8 @@ pub(in crate::raft) enum Response {
     Managed(()),
     /// The node is not the leader, or not ready to lead: nothing was changed. Names the leader if known.
     NotLeader(Option<u64>),
-    /// The request names another incarnation than the folder has, or comes from an unexpected one.
+    /// The request names an incarnation other than that of the receiver's folder, or comes from an unexpected
+    /// incarnation.
     Stranger(()),
     Failed(Error),
 }

@@ -45,7 +45,7 @@ impl RaftNetworkFactory<Types> for PeerFactory {
 }
 
 impl Peer {
-    /// Calls the member. Its own error becomes `Unreachable`.
+    /// Calls the member. An error that the member returns becomes `Unreachable`.
     pub(in crate::raft) async fn ask(
         &self,
         call: Request,
@@ -57,7 +57,7 @@ impl Peer {
         }
     }
 
-    /// Calls the member. Its own error is a response.
+    /// Calls the member. An error that the member returns is passed on as `Response::Failed`.
     pub(in crate::raft) async fn call(
         &self,
         call: Request,
@@ -91,7 +91,8 @@ impl RaftNetworkV2<Types> for Peer {
         request: AppendRequest,
         option: RPCOption,
     ) -> Result<AppendResponse, RPCError<Types>> {
-        // The response comes after the entries are synced.
+        // The response comes only after the entries are transferred and synced, so the timeout must allow for
+        // both.
         let octets: u64 = request.entries.iter().map(|entry| octets_of(entry) as u64).sum();
         let on_their_way = Duration::from_secs(octets / limits::RAFT_MIN_OCTETS_PER_SECOND);
         let patience = match request.entries.is_empty() {
@@ -140,7 +141,8 @@ impl RaftNetworkV2<Types> for Peer {
         let cancel = pin!(cancel);
         let send = async {
             if let Err(error) = self.ask(Request::Introduce(()), limits::CALL_TIMEOUT).await {
-                // An open snapshot blocks the deletion of log files: drop it until the receiver may be back.
+                // An open snapshot blocks the deletion of log files, so drop it before waiting for the
+                // receiver to return.
                 drop(outgoing);
                 tokio::time::sleep(limits::SNAPSHOT_BACKOFF_MAX).await;
                 return Err(error.into());

@@ -14,7 +14,7 @@ use super::transport::{CallError, CallTimeouts, NodeId};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// How long a voter that failed is tried only after all others.
+/// For this long after a failure, a voter is tried only after all other voters.
 const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 
 /// This node's own replica, as the router uses it.
@@ -159,8 +159,8 @@ impl Router {
                         continue;
                     }
                 }
-                // Also for a commit: a node that returns `Unavailable` has not proposed it. A membership
-                // change may have begun.
+                // Even a commit can be retried, because a node that returns `Unavailable` has not proposed
+                // it. A membership change is not retried, because it may have begun.
                 Ok(Response::Failed(Error::Unavailable(text))) if !matches!(call, Request::Manage(_)) => {
                     trouble = text.into_owned();
                     self.known.lock().mark_failed(to);
@@ -188,7 +188,7 @@ impl Router {
         Err(Error::Unavailable(format!("group {}: {trouble}", self.exchange.group).into()))
     }
 
-    /// Records and returns the leader that a follower names; `None` if that one failed recently.
+    /// Records and returns the leader that a follower names; `None` if that leader failed recently.
     fn follow_hint(&self, from: NodeId, hint: Option<NodeId>) -> Option<NodeId> {
         let mut known = self.known.lock();
         known.failed.remove(&from);
@@ -214,8 +214,9 @@ impl Router {
     }
 }
 
-/// Returns the timeouts for one node. A request that must not be resent is sent within `CALL_TIMEOUT`, or
-/// another node is tried; its response may take all the time that is left.
+/// Returns the timeouts for one node. If a request must not be resent, sending it may take up to
+/// `CALL_TIMEOUT`, after which another node is tried. Once it is sent, its response may take all the
+/// remaining time.
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(limits::CALL_TIMEOUT), answer: left },

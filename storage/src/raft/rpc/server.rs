@@ -33,7 +33,8 @@ pub struct GroupRegistry {
     watches: Semaphore,
 }
 
-/// Requests up to this size count against the number of requests only.
+/// Requests up to this size count only towards the limit on the number of requests, not towards the limit on
+/// memory.
 const SHORT_OCTETS: usize = 4096;
 
 impl Default for GroupRegistry {
@@ -85,7 +86,7 @@ impl GroupRegistry {
     }
 
     async fn answer_octets(&self, from: NodeId, lane: Channel, request: &Bytes) -> Result<Response> {
-        // Senders limit the other channels themselves: one request after the other.
+        // The other channels need no memory limit, because their senders send one request at a time.
         let is_long = lane == Channel::Transactions && request.len() > SHORT_OCTETS;
         let _room = self.room(if is_long { request.len() } else { 0 })?;
         let invalid = |error: Error| Error::Invalid(format!("request from node {from}: {error}").into());
@@ -150,8 +151,8 @@ impl Group {
             // The sender does not know yet that this folder has replaced an old copy.
             return false;
         }
-        // Trust only members about this folder's incarnation. A new folder knows no members yet and trusts
-        // every node.
+        // Only a member is trusted when it claims that the group expects a different folder here. A new
+        // folder knows no members yet and trusts every node.
         let is_told = roster.known.is_empty() || roster.known.contains_key(&from.0);
         if is_told && !self.is_superseded.swap(true, Ordering::AcqRel) {
             tracing::error!(
@@ -218,14 +219,14 @@ impl Group {
         }
     }
 
-    /// Stores a snapshot part, unless the group has stopped: it could not install the snapshot.
+    /// Stores a snapshot part, unless the group has stopped and therefore could not install the snapshot.
     async fn receive(&self, part: SnapshotPart) -> Result<PartReply> {
         self.check_running()?;
         self.reception.receive(part).await
     }
 
-    /// Returns one more than the index that a read must have applied, if a majority confirms that this node
-    /// leads.
+    /// Asks a majority to confirm that this node leads, and returns the read index plus one. A member must
+    /// have applied all entries below the returned index before it reads.
     pub(in crate::raft) async fn read_index_local(&self) -> Response {
         match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index() + 1),

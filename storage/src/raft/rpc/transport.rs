@@ -16,7 +16,8 @@ impl std::fmt::Display for NodeId {
     }
 }
 
-/// Kind of request. Each has its own connection, so that none waits for another kind.
+/// Kind of request. Each has its own connection, so that requests of one kind never wait behind those of
+/// another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Channel {
     /// Votes and heartbeats: small and urgent.
@@ -47,9 +48,9 @@ pub enum CallError {
 /// Timeouts of one request, both counted from the call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CallTimeouts {
-    /// Until the request is sent. After that it is not sent at all.
+    /// Timeout for sending the request. Once it has expired, the request is never sent.
     pub sending: Duration,
-    /// Until the response arrives.
+    /// Timeout for the arrival of the response.
     pub answer: Duration,
 }
 

@@ -1,7 +1,7 @@
 //! Snapshots for members that lag too far for the log: all pairs in key order at one version, in parts of
 //! about 2 MiB. A lost part is resent, and the receiver's reply contains the number of parts that it has. A
-//! receiver that restarted gets a new snapshot from the first key. Received parts have no effect before the
-//! last one.
+//! receiver that restarted gets a new snapshot from the first key. Received parts take effect only when the
+//! last one has arrived.
 
 use bytes::Bytes;
 
@@ -40,9 +40,9 @@ wire_fields!(SnapshotTrailer { last, roster });
 /// The receiver's reply to a part.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::raft) enum PartReply {
-    /// Number of parts that it has.
+    /// Number of parts that the receiver has.
     Parts(u64),
-    /// It does not know this transfer.
+    /// The receiver does not know this transfer.
     Unknown(()),
     /// The snapshot is installed. Contains the receiver's vote.
     Installed(Vote),

@@ -28,9 +28,9 @@ pub(in crate::raft) struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    /// Starts a transfer of all pairs of the scan. The trailer states which log entries they include.
-    /// It ends with an error when less than `reserve_octets` are free, since log files that it blocks may fill
-    /// the disk.
+    /// Starts a transfer of all pairs of the scan. The trailer states which log entries they include. The
+    /// transfer ends with an error when less than `reserve_octets` are free, because it prevents the deletion
+    /// of log files, which may fill the disk.
     pub(in crate::raft) fn new(whole: FullScan, reserve_octets: u64, ending: SnapshotTrailer) -> Self {
         Self { transfer: rand::random(), whole, reserve_octets, number: 0, ending }
     }

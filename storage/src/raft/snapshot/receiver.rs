@@ -29,8 +29,8 @@ pub(in crate::raft) struct SnapshotReceiver {
     receiving: Arc<tokio::sync::Mutex<Receiving>>,
 }
 
-/// The partial snapshot, and the id of the last installed transfer: if the last reply was lost, the sender
-/// repeats the last part.
+/// The partial snapshot, and the id of the last installed transfer. The id is kept because the sender repeats
+/// the last part if the last reply was lost.
 #[derive(Default)]
 struct Receiving {
     incoming: Option<PartialSnapshot>,
@@ -52,14 +52,15 @@ impl SnapshotReceiver {
 
     /// Stores a part, and installs the snapshot after the last one.
     pub(in crate::raft) async fn receive(&self, part: SnapshotPart) -> Result<PartReply> {
-        // One part at a time. Parts of a second sender discard those of the first.
+        // The lock admits one part at a time. If a second sender starts a transfer, the parts of the first
+        // sender are discarded.
         let handler = PartHandler {
             receiving: self.receiving.clone().lock_owned().await,
             raft: self.raft.clone(),
             log: self.log.clone(),
             trees: self.trees.clone(),
         };
-        // A separate task, so that it finishes if the caller stops waiting.
+        // Run in a separate task, so that the part is stored even if the caller stops waiting.
         let received = tokio::spawn(handler.receive(part)).await.unwrap_or(Err(Error::Closed));
         received.inspect_err(|error| tracing::warn!(%error, "cannot receive a snapshot part"))
     }
@@ -104,7 +105,8 @@ impl PartHandler {
                 }
             };
             if taken.is_err() {
-                // Frees its space at once. If this fails, the next transfer removes it.
+                // Remove the partial snapshot to free its space at once. If the removal fails, the next
+                // transfer repeats it.
                 let _ = remove_folder(&path);
             }
             taken

@@ -15,8 +15,8 @@ use crate::raft::type_config::{Types, Vote};
 use crate::types::Backoff;
 
 impl Peer {
-    /// Sends a snapshot part, with retries for `SNAPSHOT_TIMEOUT` if there is no response. `None`: the receiver expects the next
-    /// part.
+    /// Sends a snapshot part, with retries for `SNAPSHOT_TIMEOUT` if there is no response. Returns `None` if
+    /// the receiver expects the next part.
     async fn send(&self, part: SnapshotPart) -> Result<Option<Vote>, StreamingError<Types>> {
         let number = part.number;
         let call = Request::Part(part);
@@ -28,7 +28,8 @@ impl Peer {
                 Ok(Response::Received(PartReply::Installed(vote) | PartReply::Outvoted(vote))) => {
                     return Ok(Some(vote));
                 }
-                // The receiver has dropped what it had, for example because its disk is full.
+                // The receiver has discarded the parts that it had received, for example because its disk is
+                // full.
                 Ok(Response::Failed(error)) => return Err(Unreachable::from_string(error).into()),
                 Ok(_) => return Err(NetworkError::from_string("the receiver restarted the transfer").into()),
                 Err(error) if begun.elapsed() > limits::SNAPSHOT_TIMEOUT => return Err(error.into()),
@@ -37,7 +38,7 @@ impl Peer {
         }
     }
 
-    /// Sends all parts. Returns the receiver's vote once it has installed the snapshot, or rejects it.
+    /// Sends all parts. Returns the receiver's vote once it has installed or rejected the snapshot.
     pub(in crate::raft) async fn send_all(
         &self,
         vote: Vote,

@@ -1,6 +1,6 @@
-//! Tracks members that receive a snapshot or catch up after one, so that the log entries that they need next
-//! are kept while they respond. Otherwise a group that is written to faster than a snapshot is sent would
-//! send snapshots for ever.
+//! Tracks members that receive a snapshot or catch up after one, so that the log entries they need next are
+//! kept as long as they respond. Otherwise, if the log were purged faster than a snapshot can be sent, the
+//! group would send snapshots forever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(in crate::raft) struct SnapshotTransfers {
 
 struct TransferState {
     transfer: u64,
-    // The last of openraft's indexes that the target does not need.
+    // The target has all entries up to this index, in openraft's numbering.
     matched: u64,
     heard: Instant,
     is_sent: bool,
@@ -44,7 +44,8 @@ impl SnapshotTransfers {
     }
 
     /// Returns how long to wait after a failed transfer to this node. An open snapshot blocks the deletion of
-    /// log files, so without a wait a node that cannot store one would fill the sender's disk.
+    /// log files, so without this delay, repeated transfers to a node that cannot store a snapshot would fill
+    /// the sender's disk.
     pub(in crate::raft) fn retry_delay(&self, node: u64) -> Duration {
         let first = Backoff::new(limits::SNAPSHOT_BACKOFF_MAX, limits::SNAPSHOT_RETRY_MAX);
         self.backoffs.lock().entry(node).or_insert(first).next_delay()

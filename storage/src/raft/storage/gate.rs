@@ -1,4 +1,4 @@
-//! Counts the tasks that change a group's folder. Closing waits for them and admits no others.
+//! Counts the tasks that change a group's folder. Closing waits for them and admits no new ones.
 
 use std::sync::Arc;
 

@@ -48,7 +48,7 @@ pub(in crate::raft) struct HardStateFile {
     file: Arc<dyn File>,
     held: HardState,
     on_fatal: OnFatal,
-    // A sync failed. Another one might succeed without writing anything.
+    // Set after a failed sync. No further sync is tried, because it might succeed without writing anything.
     has_failed: bool,
 }
 
@@ -78,7 +78,8 @@ impl HardStateFile {
         }
         let held = read_halves(&halves, is_new)?;
         let mut anchor = Self { file, held, on_fatal, has_failed: false };
-        // Written even if both halves are equal: after a failed sync one may exist in the page cache only.
+        // Write even if both halves are equal, because after a failed sync one half may exist only in the
+        // page cache.
         anchor.write(&anchor.held.clone())?;
         Ok(anchor)
     }
@@ -168,7 +169,8 @@ fn read_halves(halves: &[Vec<u8>; 2], is_new: bool) -> Result<HardState> {
         return Ok(HardState::default());
     }
     let whole = halves.iter().filter_map(|half| record(half));
-    // A whole record that cannot be decoded is not damaged: another release wrote it.
+    // If a record has a valid checksum but cannot be decoded, it is not damaged but was written by another
+    // release.
     let whole = whole.map(|record| wire::decode(FORMAT, &record)).collect::<Result<Vec<HardState>>>()?;
     whole.into_iter().max_by_key(|held| held.change).ok_or_else(|| {
         Error::Corrupt(

@@ -1,7 +1,7 @@
 //! Identity of a group's folder: group, node and incarnation, a random number drawn when the folder is
 //! created. If a node restarts with an empty folder under its old id, the incarnation differs and the group
-//! rejects its votes: the lost folder may have voted already. A folder that replaces an old copy has a
-//! slightly higher incarnation, so that all members know which of the two is newer.
+//! rejects its votes, because the lost folder may have voted already. A folder that replaces an old copy has
+//! a slightly higher incarnation, so that all members know which of the two is newer.
 
 use std::path::Path;
 
@@ -21,8 +21,8 @@ pub(in crate::raft) struct ReplicaIdentity {
 wire_fields!(ReplicaIdentity { group, node, incarnation });
 
 const NAME: &str = "identity";
-/// By how much the incarnation grows at most when an old copy is replaced. Random, because the old copy may
-/// be in use on two machines, and replaced on both.
+/// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
+/// the old copy may be in use on two machines and be replaced on both.
 const SUCCESSOR_STEP: u64 = 1 << 32;
 /// Largest difference between the incarnations of two folders of which one has replaced the other: 65,536
 /// steps.

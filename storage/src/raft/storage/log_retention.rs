@@ -39,7 +39,8 @@ impl LogRetention {
                 continue;
             }
             let trigger = self.raft.trigger();
-            // The snapshot only records a position. What it permits may be purged in the next round.
+            // The snapshot only records a position. openraft purges only entries that a snapshot covers, so
+            // the purge may not take effect until the next round.
             if trigger.snapshot().await.and(trigger.purge_log(upto).await).is_err() {
                 return;
             }
@@ -72,8 +73,8 @@ impl LogRetention {
     }
 }
 
-/// Returns the last of openraft's indexes in whole segments that the tree does not need and that precede the
-/// last `kept_octets`.
+/// Returns the last of openraft's indexes that may be purged. The result excludes entries that the tree still
+/// needs, and the whole segments that hold the last `kept_octets` of the log.
 fn upto(log: &LogStore, persisted: u64, kept_octets: u64) -> Option<u64> {
     let mut octets = 0;
     let segments = log.log().segments();

@@ -1,6 +1,6 @@
-//! The Raft log on the write-ahead log: one sync for all waiting appends, entries readable as soon as they
-//! are appended, votes saved only after all earlier entries are durable. Indexes in the write-ahead log are
-//! openraft's plus one.
+//! Implements the Raft log on the write-ahead log. All waiting appends share one sync. Entries are readable
+//! as soon as they are appended. Votes are saved only after all earlier entries are durable. Indexes in the
+//! write-ahead log are openraft's plus one.
 
 use std::io;
 use std::path::Path;
@@ -38,8 +38,7 @@ struct Durable {
     failed: Option<Error>,
 }
 
-/// Returns the first index that the write-ahead log must contain if all entries up to this one may be
-/// missing.
+/// Returns the first index that the write-ahead log must contain if the entries up to `gone` may be missing.
 fn first_required(gone: Option<LogId>) -> u64 {
     gone.map_or(0, |id| wal_index(&id)) + 1
 }
@@ -109,7 +108,7 @@ impl LogStore {
         &self.0.log
     }
 
-    /// Called when it is unknown what is on disk.
+    /// Returns the handler to call when the state on disk is unknown.
     pub(in crate::raft) fn on_fatal(&self) -> OnFatal {
         self.0.on_fatal.clone()
     }
@@ -182,7 +181,7 @@ impl LogStore {
                 read => read?,
             };
             if read.is_empty() {
-                // Truncated, and new entries are in memory meanwhile.
+                // The log was truncated meanwhile, and the new entries are only in memory.
                 break;
             }
             for entry in read {

@@ -1,5 +1,5 @@
-//! Closes a group's folder in order once nothing changes it any more: the tree's threads, the log, the lock
-//! file.
+//! Closes a group's folder once nothing changes it any more: first the tree's threads, then the log, then the
+//! lock file.
 
 use std::fs::File;
 use std::sync::Arc;

@@ -31,7 +31,8 @@ impl RaftLogReader<Types> for LogStore {
         &mut self,
         range: RB,
     ) -> Result<Vec<LogEntry>, io::Error> {
-        // Without a size limit: openraft asks for one entry, or for a few dozen when it starts.
+        // No size limit is needed, because openraft asks for only one entry, or for a few dozen when it
+        // starts.
         let (begin, end) = bounds(&range);
         self.read(begin, end, usize::MAX).map_err(io_error)
     }
@@ -44,7 +45,7 @@ impl RaftLogReader<Types> for LogStore {
         self.read(start, end, limits::RAFT_REQUEST_OCTETS).map_err(io_error)
     }
 
-    /// Streams committed entries in small batches: after a restart the range may be the whole log.
+    /// Streams committed entries in small batches, because after a restart the range may be the whole log.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,

@@ -1,8 +1,10 @@
-//! A group's folder while the group is closed: the generation of its data, and what replaces an old copy.
+//! A group's folder while the group is closed: reads and writes the generation of its data, and replaces an
+//! old copy.
 //!
-//! A node raises the generation again and again, here and in a place outside its disk. So a folder with a
-//! lower one is an old copy: it lacks entries and votes that the node has confirmed. An empty folder takes
-//! its place, and the group copies its state there. Meanwhile the old copy stays beside it:
+//! A node raises the generation regularly, both in this folder and in a place outside its disk. So a folder
+//! with a lower generation is an old copy, which lacks entries and votes that the node has confirmed. An
+//! empty folder takes its place, and the group copies its state into that folder. Meanwhile the old copy
+//! stays beside it:
 //!
 //! | folder | content |
 //! | --- | --- |
@@ -22,14 +24,14 @@ use crate::{Error, Result, durable_fs};
 
 const GENERATION: &str = "generation";
 
-/// A group's folder. No process may have the group open, except for [`ReplicaFolder::set_generation`] and
-/// [`ReplicaFolder::delete_old_copy`].
+/// A group's folder. Its methods require that no process has the group open. The exceptions are
+/// [`ReplicaFolder::set_generation`] and [`ReplicaFolder::delete_old_copy`].
 #[derive(Debug, Clone)]
 pub struct ReplicaFolder(PathBuf);
 
 impl ReplicaFolder {
-    /// The generation of data that are current in any case, until the next one is written: an empty replica,
-    /// and one with which an operator has decided to continue.
+    /// A generation that always counts as current, until the next generation is written. It marks an empty
+    /// replica, or a replica with which an operator has decided to continue.
     pub const CURRENT: u64 = u64::MAX;
 
     /// Returns the folder of this group.
@@ -37,7 +39,8 @@ impl ReplicaFolder {
         Self(config.path.clone())
     }
 
-    /// Completes what was interrupted between two renames. To be called before anything else.
+    /// Completes an operation that was interrupted between two renames. Must be called before any other
+    /// method.
     pub fn resume(&self) -> Result<()> {
         remove(&self.beside("deleted"))?;
         let next = [self.beside("unfinished"), self.old_copy()].into_iter().find(|next| next.exists());
@@ -62,8 +65,8 @@ impl ReplicaFolder {
         small_file::write(&self.0, GENERATION, &generation)
     }
 
-    /// Moves an old copy aside and puts an empty replica in its place, which is current whatever its
-    /// generation. After a crash at any point either the old copy is still there, or
+    /// Moves an old copy aside and puts an empty replica in its place, which has the generation
+    /// [`Self::CURRENT`]. After a crash at any point either the old copy is still there, or
     /// [`ReplicaFolder::resume`] continues.
     pub fn replace(&self) -> Result<()> {
         let Some(identity) = ReplicaIdentity::load(&self.0)? else {
@@ -74,7 +77,8 @@ impl ReplicaFolder {
         durable_fs::create_folder(&unfinished.0)?;
         unfinished.set_generation(Self::CURRENT)?;
         identity.successor().save(&unfinished.0)?;
-        // An earlier old copy has served its purpose: the group had begun to copy its state here.
+        // An earlier old copy is no longer needed, because the group had already begun to copy its state into
+        // this folder.
         self.delete_old_copy()?;
         self.rename(&self.0, &self.old_copy())?;
         self.rename(&unfinished.0, &self.0)
@@ -97,7 +101,8 @@ impl ReplicaFolder {
 
     /// Puts the old copy back in place of the replica.
     pub fn restore_old_copy(&self) -> Result<()> {
-        // Otherwise `resume` would put it here after a crash between the two renames.
+        // Remove the unfinished replica first. Otherwise, after a crash between the two renames below,
+        // `resume` would put it in place instead of the old copy.
         remove(&self.beside("unfinished"))?;
         let deleted = self.beside("deleted");
         remove(&deleted)?;

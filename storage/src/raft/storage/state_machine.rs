@@ -1,5 +1,5 @@
 //! openraft's state machine on the LSM tree. Each member applies committed entries in order, once they are
-//! durable in its own log. The tree is flushed later: no acknowledgement waits for that.
+//! durable in its own log. The tree is flushed later, and no acknowledgement waits for the flush.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -118,7 +118,7 @@ impl ReplicaState {
         self.applied.lock().roster.clone()
     }
 
-    /// Ends all watches, since nothing more is applied here: watchers read again and use other voters.
+    /// Ends all watches, since nothing more is applied here. The watchers then read again, from other voters.
     pub(in crate::raft) fn end_watches(&self) {
         self.has_stopped.send_replace(true);
     }
@@ -187,8 +187,9 @@ impl StateMachine {
             }
             EntryPayload::Normal(proposal) => {
                 let (term, batch) = proposal.parts()?;
-                // An entry appended in another term than it was resolved in may follow writes that conflict
-                // with it: skip it. Every member sees the same two terms and does the same.
+                // Skip an entry that was appended in a different term than the one in which its conflicts
+                // were checked, because it may follow writes that conflict with it. Every member sees the
+                // same two terms and does the same.
                 if term == id.leader_id.term {
                     self.apply_batch(id, batch).await?;
                     ApplyOutcome::Applied

@@ -31,7 +31,8 @@ impl TreeOpener {
         self.folder.join(format!("tree-{number}"))
     }
 
-    /// Removes all trees but one: partial snapshots and replaced trees.
+    /// Removes all trees except the one with this number. The others are partial snapshots and replaced
+    /// trees.
     pub(in crate::raft) fn remove_others(&self, number: u64) -> Result<()> {
         for entry in std::fs::read_dir(&self.folder)? {
             let name = entry?.file_name();

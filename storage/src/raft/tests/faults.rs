@@ -146,7 +146,7 @@ async fn step_aside_and_come_back(befall: Trouble, told: &str, seed: u64) {
         }
         let trouble = group.status().stopped_reason.expect("says why");
         assert!(trouble.contains(told), "seed {seed}: {trouble}");
-        // Depends on the free space of the real disk, where the trees are.
+        // This result depends on the free space of the real disk, which holds the trees.
         assert_eq!(group.can_reopen(), told == "no room", "{trouble}");
         // The stopped voter uses the other voters.
         let before = counted(&all.cluster.database(other)).await;

@@ -1,4 +1,5 @@
-//! Replacement of a disconnected leader before the election timeout, only if a majority misses it.
+//! Replacement of a disconnected leader before the election timeout, only if a majority has lost contact with
+//! it.
 
 use futures::future::join_all;
 

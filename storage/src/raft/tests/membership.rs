@@ -115,7 +115,7 @@ async fn concurrent_membership_changes_all_complete() {
     cluster.assert_equal().await;
 }
 
-/// The change continues after its caller is gone, and blocks other changes until then.
+/// The change continues after its caller is gone, and blocks other changes until it is complete.
 #[tokio::test(flavor = "multi_thread")]
 async fn cancelled_membership_change_still_completes() {
     let cluster = Cluster::of(1, 1).await;
@@ -221,7 +221,7 @@ async fn watch_fires_on_every_node() {
     }
 }
 
-/// Node 5 is off meanwhile, so it knows only the old copy of the node that then leads it.
+/// Node 5 is down during the replacement, so it knows the later leader only by its old copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_old_copy_votes_and_leads_again() {
     let mut cluster = Cluster::of(5, 6).await;

@@ -64,7 +64,7 @@ async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&
     }
 }
 
-/// Also deletes files that contained a value which still exists: it is relocated.
+/// Also deletes files that contain a value that is still live. The value is relocated first.
 #[tokio::test(flavor = "multi_thread")]
 async fn unneeded_raft_log_files_are_deleted() {
     let cluster = Cluster::of(3, 4).await;
@@ -101,7 +101,7 @@ async fn log_files_are_deleted_during_voter_outage() {
     write_until(&database, group, |files| !files.contains(&file.expect("found"))).await;
 }
 
-/// As if its disk had no room for a second copy of the state.
+/// The voter behaves as if its disk had no room for a second copy of the state.
 #[tokio::test(flavor = "multi_thread")]
 async fn log_files_are_deleted_while_voter_refuses_snapshots() {
     let cluster = Cluster::of(3, 9).await;
@@ -157,7 +157,7 @@ async fn lagging_voter_receives_snapshot_during_writes() {
     assert!(found == value(19, 20_000));
 }
 
-/// More is written during the transfer than the log retention for lagging voters.
+/// More is written during the transfer than the log normally retains for lagging voters.
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_snapshot_is_sent_only_once() {
     let cluster = Cluster::of(3, 6).await;

@@ -79,8 +79,8 @@ fn entries_after_failed_sync_are_rewritten() {
     assert_eq!(read_all(&open(&disk).expect("opens")).len(), 3);
 }
 
-/// Appends at random until a power loss. All acknowledged entries must exist afterwards, and no others than
-/// appended ones.
+/// Appends at random until a power loss. All acknowledged entries must exist afterwards, and the log must
+/// contain no entry that was not appended.
 #[test]
 fn power_loss_keeps_acknowledged_entries() {
     for seed in 0..1000 {
@@ -209,8 +209,8 @@ fn failed_skip_leaves_no_gap() {
     }
 }
 
-/// If creating the next file fails, the file may still exist after a power loss. So nothing more may be appended to the
-/// previous file: otherwise the new file's first index would no longer follow the last entry.
+/// If creating the next file fails, the file may still exist after a power loss. So nothing more may be
+/// appended to the previous file, or else the new file's first index would no longer follow the last entry.
 #[test]
 fn log_opens_if_failed_file_reappears() {
     for seed in 0..50 {
@@ -228,7 +228,8 @@ fn log_opens_if_failed_file_reappears() {
     }
 }
 
-/// The file must not reappear after a gap if the entries before it were truncated meanwhile.
+/// After a truncation of the entries before it, a file whose creation failed must not reappear, because it
+/// would leave a gap.
 #[test]
 fn failed_file_stays_absent_after_truncation() {
     for seed in 0..50 {
@@ -359,7 +360,7 @@ proptest! {
     }
 }
 
-/// Text of a message is in the log as the sender wrote it.
+/// The log contains the text of messages unchanged, so a sender can forge a record in a payload.
 #[test]
 fn payload_cannot_pass_for_later_record() {
     let mut octets = segment::header(1).to_vec();

@@ -194,7 +194,7 @@ fn log_of_newer_release_is_not_cut_off() {
     append(&log, vec![entry(1, 100)]).expect("durable");
     drop(log);
     disk.damage(|files| {
-        // The version of the format, and records that only the newer release can read.
+        // Raise the format version, and write records that only a newer release could read.
         files[0][7] += 1;
         files[0][segment::SEGMENT_HEADER_OCTETS..][..200].fill(b'x');
     });
