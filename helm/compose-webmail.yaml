@@ -16,7 +16,7 @@ services:
       ROUNDCUBE_SMTP_HOST: ssl://${HOST_NAME}:2465
       ROUNDCUBE_MANAGESIEVE_HOST: tls://${HOST_NAME}:4190
       ROUNDCUBE_PLUGINS: '["acl", "archive", "managesieve", "markasjunk", "zipdownload"]'
-      # A proxy in front of it speaks HTTPS with browsers.
+      # A proxy in front of Roundcube terminates HTTPS.
       ROUNDCUBE_USE_HTTPS: "true"
       ROUNDCUBEMAIL_SKIN: elastic
       ROUNDCUBEMAIL_UPLOAD_MAX_FILESIZE: 25M
@@ -34,7 +34,7 @@ services:
       - --auth-imap-host=${HOST_NAME}:2993
       - --auth-cache-logins=True
       - --auth-lc-username=True
-      # What each user has after the first login.
+      # The collections that are created for each user at the first login.
       - '--storage-predefined-collections={"calendar": {"tag": "VCALENDAR", "D:displayname": "Calendar"}, "contacts": {"tag": "VADDRESSBOOK", "D:displayname": "Contacts"}}'
     volumes: ["calendars:/var/lib/radicale"]
     networks:

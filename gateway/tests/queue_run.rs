@@ -347,7 +347,7 @@ async fn slow_destinations_do_not_delay_other_mail() {
     let records = ["slow A 127.0.2.4", "silent A 127.0.2.5", "quick A 127.0.2.6"];
     let config = WorkerConfig { entries: 20, ..WorkerConfig::default() };
     let queue = TestQueue::with_worker(Database::new(MemoryEngine::new()), port, &records, &config).await;
-    // They accept connections, and never greet.
+    // These two hosts accept connections, but never send a greeting.
     let mut silent = Vec::new();
     for host in ["127.0.2.4", "127.0.2.5"] {
         silent.push(TcpListener::bind((host, port)).await.expect("a free port"));
@@ -462,7 +462,7 @@ async fn queued_local_delivery_waits_for_memory() {
     drop(held);
     until(async || house.in_inbox().await == 1 && house.queued().await == 0).await;
     assert_eq!(house.budget.available_octets(), all);
-    // More than the whole budget must not wait forever.
+    // A message that is larger than the whole budget must not wait for memory forever.
     let large = b"a line of forty octets, so many of them.\r\n".repeat(all / 40);
     house.put_local(&[b"Subject: large\r\n\r\n".as_slice(), &large].concat()).await;
     until(async || house.in_inbox().await == 2).await;
@@ -532,7 +532,7 @@ async fn sender_receives_report_for_missing_message() {
     };
     put(remote_recipient(), Timestamp::from_secs(0)).await;
     until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    // That says nothing about the recipient.
+    // A missing body is not the recipient's fault, so a new message is retried and does not fail at once.
     let bob = DeliveryTarget::Local { account: house.bob.id, domain: house.bob.domain };
     let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, Timestamp::now());
     put(bob, Timestamp::now()).await;
@@ -541,7 +541,7 @@ async fn sender_receives_report_for_missing_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// A node that takes over meanwhile would send it again.
+/// Otherwise a node that takes over the entry while the report is being created would send the message again.
 #[tokio::test]
 async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
@@ -579,7 +579,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
         let envelope = Envelope::decode(&listed[0].entry.payload).expect("ours");
         listed[0].claimed && envelope.recipients.iter().all(Recipient::is_final)
     };
-    // Less than the time after which the report fails for want of memory.
+    // This timeout is shorter than the time after which the report fails for lack of memory.
     tokio::time::timeout(TIMEOUT / 4, until(is_stored)).await.expect("stored while the report waits");
     assert_eq!(house.in_inbox().await, 0);
     drop(held);
@@ -650,7 +650,7 @@ async fn sender_receives_report_for_unreadable_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// During an upgrade the nodes run two releases.
+/// During an upgrade the nodes run two different releases, so a newer node may be able to read the entry.
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
     let house = TestQueue::new(1, &[]).await;

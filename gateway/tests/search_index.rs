@@ -1,4 +1,5 @@
-//! Random searches find the same messages with the index, without it, after a merge, and without its objects.
+//! Checks that random searches find the same messages with the index, without it, after its parts were
+//! merged, and after its objects were lost.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -124,7 +125,7 @@ impl TestMailbox {
             .expect("indexes");
     }
 
-    /// Indexes the mailbox at the first midnight at which a part of today is 30 days old.
+    /// Advances the store clock to the midnight 30 days after the start of today, then indexes the mailbox.
     async fn index_after_month(&self) {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let today = Duration::from_secs(self.db.now().await.expect("reads").as_secs() as u64 % DAY.as_secs());

@@ -188,7 +188,7 @@ async fn scripts_of_domain_run_around_those_of_accounts() {
     assert_eq!(client.mail("s@far.example", &["ann@a.example"], &refused).await, "550 5.7.1 Not here");
     let reply = client.mail("s@far.example", &["bob@a.example", "ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
-    // A failing script of the domain loses nothing, and Bob's own one still runs.
+    // If the domain's script fails, no mail is lost, and Bob's own script still runs.
     let failing = FilterScript { name: "b".into(), text: "nonsense;".into() };
     house.directory.put_script(domain, &failing).await.expect("stored");
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;

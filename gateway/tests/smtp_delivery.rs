@@ -75,7 +75,7 @@ async fn recipients_of_one_domain_share_one_body() {
     let house = TestServer::new().await;
     let mut client = house.connect(house.mx).await;
     client.hello("EHLO").await;
-    // One size is stored with the metadata, the other as an object of its own.
+    // The small body is stored with the metadata, the large one as an object of its own.
     for octets in [1_000, 700_000] {
         let text = "0123456789abcdef\r\n".repeat(octets / 18);
         let to = ["eve@b.example", "ann@a.example", "zoe@b.example", "bob@a.example"];

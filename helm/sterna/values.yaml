@@ -35,13 +35,14 @@ nodes:
 # Further pods, without volumes, that only serve clients. They can come and go with the load.
 frontends:
   count: 0
-  # Adds and removes them by their use of the processor, instead of `count`. Needs the metrics server.
+  # Scales the frontends by their CPU use, instead of `count`. Needs the metrics server.
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
-# Storage for message bodies: a bucket for this installation alone (docs/bucket.md). A single node may do without.
+# Storage for message bodies: a bucket that only this installation uses (docs/bucket.md). A single node can run without
+# a bucket.
 bodies:
   # s3 (also MinIO, Garage, Ceph), gcs or azure.
   store: s3
@@ -65,7 +66,7 @@ bodies:
     # account. It is read again every minute, so credentials can be replaced without a restart.
     file: ""
 
-# Certificate for hostName and publicNames. Default: self-signed, and mail programs warn about it.
+# Certificate for hostName and publicNames. Default: a self-signed certificate, about which mail programs warn.
 tls:
   # Secret of type kubernetes.io/tls. A renewed certificate is used within minutes.
   existingSecret: ""
@@ -77,7 +78,7 @@ tls:
     # The server gets the certificate from Let's Encrypt itself, and accepts its terms of service. hostName and
     # publicNames must lead to mail.ports.https, which must be 443. `config.acme` has all other settings.
     enabled: false
-    # Address to which the authority may write.
+    # Email address at which the certificate authority may contact you.
     contact: ""
 
 # How mail programs and other mail servers reach the nodes.
@@ -95,10 +96,11 @@ mail:
     pop3s: null
     # For mail programs that edit filter rules (ManageSieve), usually 4190.
     sieve: null
-    # Settings for mail programs that set themselves up (docs/installation.md). Port 80 only leads to port 443.
+    # Serves the settings for mail programs that configure themselves (docs/installation.md). Port 80 only redirects to
+    # port 443.
     https: 443
     http: null
-  # Fixed node ports by the same names, such as {smtp: 30025}. Default: chosen by Kubernetes.
+  # Fixed node ports, with the same keys as `ports`, such as {smtp: 30025}. Default: chosen by Kubernetes.
   nodePorts: {}
   # How the server learns the addresses of clients, by which it limits connections and failed logins:
   # - Local: from the connection (externalTrafficPolicy: Local).
@@ -126,8 +128,8 @@ outbound:
   # "2001:db8::/64"]. Default: those in the MX records.
   addresses: []
 
-# Shared secret by which nodes create the cluster and join it, under the key `secret`. Default: generated. With Argo CD
-# or Flux, which generate it anew at each sync, create one.
+# Secret with the key `secret`: the shared secret by which nodes create the cluster and join it. Default: generated.
+# Create your own if you use Argo CD or Flux, because they would generate a new one at each sync.
 join:
   existingSecret: ""
 
@@ -135,20 +137,20 @@ join:
 region:
   # Name of this region, such as south. Empty: there is only one.
   name: ""
-  # Domain below which each pod has a name that leads to its port 8426, from all regions: for an installation called
-  # sterna, sterna-0.DOMAIN, sterna-1.DOMAIN and so on.
+  # Domain below which each pod has a DNS name. All regions must reach the pod's port 8426 by that name. For an
+  # installation called sterna, the names are sterna-0.DOMAIN, sterna-1.DOMAIN and so on.
   domain: ""
-  # In a backup region: these names of the voters in the primary one, with the port, such as
+  # In a backup region: the DNS names and ports of the voters in the primary region, such as
   # [sterna-0.south.example.org:8426].
   primary: []
-  # In a backup region with one node: whether it keeps a copy of all metadata, to take over for good. Its own bucket is
-  # `config.standby.bodies`.
+  # In a backup region with one node: whether that node keeps a copy of all metadata, so that the region can take over
+  # permanently. The node's own bucket is set in `config.standby.bodies`.
   standby: false
-  # Networks from which the nodes of the other region connect. Default: all. They prove themselves by certificates.
+  # Networks from which the nodes of the other region connect. Default: all. The nodes authenticate with certificates.
   networks: []
   service:
-    # LoadBalancer: a Service for each pod, from which external-dns makes the names. Empty: the names lead to the pods by
-    # other means, such as a network that joins both Kubernetes clusters.
+    # LoadBalancer: creates a Service for each pod, for which external-dns publishes the DNS name. Empty: you make the
+    # names lead to the pods by other means, such as a network that joins both Kubernetes clusters.
     type: ""
     annotations: {}
 
@@ -169,10 +171,11 @@ test:
   # Secret with `address` and `password` of an account.
   existingSecret: ""
 
-# After the loss of most volumes: name of a pod whose volume is left, such as sterna-0. Only this pod then runs, and becomes
-# the whole cluster. What only others had is lost. Remove the value afterwards: the others then join again.
-# After the loss of all volumes: name of a Secret with a copy of cluster.key. The first pod then runs alone, restores the last
-# backup of config.backup, and serves. Remove the value afterwards.
+# After the loss of most volumes: name of a pod whose volume is left, such as sterna-0. Only this pod then runs, and
+# becomes the whole cluster. Data that only the other pods had is lost. Remove the value afterwards: the other pods then
+# join again.
+# After the loss of all volumes: name of a Secret with a copy of cluster.key. The first pod then runs alone,
+# restores the last backup of config.backup, and serves. Remove the value afterwards.
 recovery:
   acceptLossOn: ""
   restoreBackup: ""

@@ -1,4 +1,5 @@
-# Two regions: the backup one, which holds mail while region-south.yaml is away, and can take over for good.
+# The backup region of two. It holds mail while the primary region (region-south.yaml) is unavailable, and can take over
+# permanently.
 hostName: mail.north.example.org
 nodes: {count: 1}
 # The same bucket as in the primary region.

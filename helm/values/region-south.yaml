@@ -1,4 +1,4 @@
-# Two regions: the primary one. region-north.yaml is the other. external-dns makes the names of the pods.
+# The primary region of two; region-north.yaml is the backup region. external-dns publishes the DNS names of the pods.
 hostName: mail.south.example.org
 bodies:
   bucket: example-mail-south

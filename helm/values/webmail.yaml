@@ -9,10 +9,10 @@ mail:
   ports: {sieve: 4190}
 config:
   login:
-    # The network of the pods: all users of the webmail come from one address there.
+    # The network of the pods. All users of the webmail connect from one address in it.
     shared_sources: [10.0.0.0/8]
   public:
-    # Mail programs learn this name with their settings.
+    # Mail programs receive this name when they fetch their settings.
     calendar_host: calendar.example.org
 extraObjects:
   - apiVersion: networking.k8s.io/v1
@@ -47,7 +47,7 @@ extraObjects:
     kind: Deployment
     metadata: {name: webmail}
     spec:
-      # Its database is a file.
+      # Only one replica can run, because Roundcube's database is a local file.
       replicas: 1
       strategy: {type: Recreate}
       selector: {matchLabels: {app: webmail}}
@@ -55,7 +55,7 @@ extraObjects:
         metadata: {labels: {app: webmail}}
         spec:
           automountServiceAccountToken: false
-          # Kubernetes would set variables that begin like those below.
+          # Service links would set variables with the same prefix as the variables below.
           enableServiceLinks: false
           containers:
             - name: roundcube
@@ -65,7 +65,7 @@ extraObjects:
                 - {name: ROUNDCUBE_SMTP_HOST, value: "ssl://{{ .Values.hostName }}:465"}
                 - {name: ROUNDCUBE_MANAGESIEVE_HOST, value: "tls://{{ .Values.hostName }}:4190"}
                 - {name: ROUNDCUBE_PLUGINS, value: '["acl", "archive", "managesieve", "markasjunk", "zipdownload"]'}
-                # The Ingress speaks HTTPS with browsers.
+                # The Ingress terminates HTTPS.
                 - {name: ROUNDCUBE_USE_HTTPS, value: "true"}
                 - {name: ROUNDCUBEMAIL_SKIN, value: elastic}
                 - {name: ROUNDCUBEMAIL_UPLOAD_MAX_FILESIZE, value: 25M}
@@ -108,7 +108,7 @@ extraObjects:
                 - --auth-imap-host={{ .Values.hostName }}:993
                 - --auth-cache-logins=True
                 - --auth-lc-username=True
-                # What each user has after the first login.
+                # The collections that are created for each user at the first login.
                 - '--storage-predefined-collections={"calendar": {"tag": "VCALENDAR", "D:displayname": "Calendar"}, "contacts": {"tag": "VADDRESSBOOK", "D:displayname": "Contacts"}}'
               ports: [{name: http, containerPort: 5232}]
               readinessProbe: {tcpSocket: {port: http}}

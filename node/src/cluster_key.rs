@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::data_folder;
 
-/// Returns the key as the file contains it.
+/// Encodes the key in the format of its file.
 pub fn encode(key: &Secret<[u8; 32]>) -> Zeroizing<String> {
     Zeroizing::new(STANDARD.encode(key.expose()))
 }

@@ -1,4 +1,5 @@
-//! Creates the data folder, and files in it: atomically, and most of them readable only by the server's user.
+//! Creates the data folder and the files in it. Files are written atomically, and most are readable only by
+//! the server's user.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -30,8 +31,8 @@ fn write_whole(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     durable_fs::sync_folder(durable_fs::parent(path))
 }
 
-/// Creates the data folder with mode 0700, and restricts an existing one: the stores' files in it have
-/// default permissions and contain password hashes and private keys.
+/// Creates the data folder with mode 0700, or restricts the permissions of an existing folder. This is needed
+/// because the stores' files in it have default permissions, and contain password hashes and private keys.
 pub fn make_folder(path: &Path) -> io::Result<()> {
     durable_fs::create_folder(durable_fs::parent(path))?;
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)?;
@@ -42,7 +43,7 @@ pub fn make_folder(path: &Path) -> io::Result<()> {
     } else if is_open {
         tracing::warn!(folder = %path.display(), "data folder belongs to another user and is readable by others");
     }
-    // Files in the folder are durable only if the folder's own name is.
+    // Files in the folder are durable only if the folder's entry in its parent is durable too.
     durable_fs::create_folder(path)
 }
 

@@ -35,7 +35,7 @@ pub struct HostRecords {
 }
 
 impl HostRecords {
-    /// Takes them from the configuration.
+    /// Derives the records from the configuration.
     pub fn of(config: &Config) -> Self {
         let (hosts, mut fixed) = (config.public_names(), Vec::<HostRecord>::new());
         let mut add = |name: String, kind: &'static str, value: String, note: &'static str| {
@@ -43,7 +43,7 @@ impl HostRecords {
                 fixed.push(HostRecord { name, kind, value, note });
             }
         };
-        // With several names, the configuration does not say which has which address.
+        // With several host names, the configuration does not say which address belongs to which name.
         if let [host] = &hosts[..] {
             for address in config.smtp.mx.iter().map(|at| at.ip().to_canonical()).filter(is_public) {
                 let kind = if address.is_ipv4() { "A" } else { "AAAA" };

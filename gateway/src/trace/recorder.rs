@@ -23,7 +23,7 @@ pub(super) struct Inner {
     /// Set once the store is open. Until then steps wait in memory.
     pub(super) store: OnceLock<TraceStore>,
     pending: Mutex<Pending>,
-    /// Notified when the first step waits.
+    /// Notified when a step is added to an empty buffer.
     pub(super) first_added: Notify,
     /// Notified when a batch is full.
     pub(super) batch_filled: Notify,
@@ -51,7 +51,7 @@ impl Trace {
         Self { inner: Some(Arc::new(inner)) }
     }
 
-    /// Sets the store. The first one stays.
+    /// Sets the store. Only the first call has an effect.
     pub fn connect(&self, store: TraceStore) {
         if let Some(inner) = &self.inner
             && inner.store.set(store).is_ok()
@@ -60,8 +60,8 @@ impl Trace {
         }
     }
 
-    /// Records steps of a message. They are stored about a second later. If the store does not take them for
-    /// long, the memory fills up, and further steps are lost.
+    /// Records steps of a message. They are stored about a second later. If the store is unavailable for a
+    /// long time, the buffer fills up and further steps are lost.
     pub fn record(&self, traced: TracedSteps) {
         let Some(inner) = &self.inner else { return };
         let octets = traced.octets();
@@ -88,8 +88,9 @@ impl Trace {
         }
     }
 
-    /// Records refused mail of a client, unless it has caused many refusals lately. `traced` is only called if
-    /// it is recorded, and gets the number of those left out since the last one.
+    /// Records that mail from `client` was refused, unless the client has caused many refusals lately.
+    /// `traced` is called only if the refusal is recorded. Its argument is the number of refusals that were
+    /// skipped since the last recorded one.
     pub fn record_refusal(&self, client: IpAddr, traced: impl FnOnce(u32) -> TracedSteps) {
         let Some(inner) = &self.inner else { return };
         if let Some(left_out) = inner.refusals.allow(client, Instant::now()) {
@@ -99,7 +100,7 @@ impl Trace {
 }
 
 impl Inner {
-    /// Removes the next batch; empty if nothing waits.
+    /// Removes and returns the next batch, which is empty if no steps are waiting.
     pub(super) fn next_batch(&self) -> Vec<TracedSteps> {
         let (mut pending, mut batch, mut octets) = (self.pending.lock(), Vec::new(), 0);
         while octets < sterna_storage::limits::TRACE_BATCH_OCTETS

@@ -13,7 +13,8 @@ use crate::net::ip_network::source_key;
 
 /// Counts refusals by source, and in total.
 pub(super) struct RefusalLimit {
-    /// Refusals of each source within [`limits::TRACE_REFUSALS_WINDOW`] of its first.
+    /// Number of refusals of each source, counted for [`limits::TRACE_REFUSALS_WINDOW`] from its first
+    /// refusal.
     sources: Cache<IpAddr, Arc<AtomicU32>>,
     /// Start of the current minute, and refusals recorded in it.
     total: Mutex<(Option<Instant>, u32)>,
@@ -27,12 +28,12 @@ impl RefusalLimit {
         Self { sources: sources.build(), total: Mutex::default() }
     }
 
-    /// Returns whether to record a refusal: if so, the number of this source's refusals in the window that
-    /// were not recorded.
+    /// Decides whether to record a refusal. Returns `None` to skip it. Otherwise returns how many refusals of
+    /// this source were skipped since the last recorded one.
     pub(super) fn allow(&self, client: IpAddr, now: Instant) -> Option<u32> {
         let count = self.sources.get_with(source_key(client), Arc::default);
         let before = count.fetch_add(1, Ordering::Relaxed);
-        // Beyond the limit every hundredth is recorded, so that the flood itself is visible.
+        // Beyond the limit every hundredth refusal is still recorded, so that the flood itself is visible.
         if before >= limits::TRACE_REFUSALS_PER_SOURCE && before % 100 != 99 {
             return None;
         }

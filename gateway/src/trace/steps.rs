@@ -21,7 +21,7 @@ pub fn step_at(name: &str, at: Timestamp) -> StepBuilder {
     StepBuilder(Step { at, name: name.to_owned(), details: Vec::new() })
 }
 
-/// A step that still gets details.
+/// Builder that adds details to a step.
 #[derive(Debug, Clone)]
 pub struct StepBuilder(Step);
 
@@ -57,13 +57,13 @@ impl StepBuilder {
         self
     }
 
-    /// Returns the step as one of this message.
+    /// Finishes the step and assigns it to the message `id`.
     pub fn of(self, id: QueueId) -> TracedSteps {
         TracedSteps { id, steps: vec![self.0], terms: Vec::new() }
     }
 }
 
-/// Returns what a message is found by for an address: the address and its domain.
+/// Returns the search terms for an address: the address itself and its domain.
 pub fn address_terms(address: &SmtpAddress, term: fn(String) -> Term) -> [Term; 2] {
     [term(address.to_string()), term(address.domain().to_string())]
 }

@@ -1,4 +1,4 @@
-//! Stores the recorded steps in batches: one commit for all messages of about a second.
+//! Stores the recorded steps in batches. One commit holds the steps of all messages from about one second.
 
 use sterna_storage::trace::{TraceStore, TracedSteps};
 use sterna_storage::types::Backoff;
@@ -8,10 +8,11 @@ use super::recorder::{Inner, Trace};
 use crate::limits;
 
 impl Trace {
-    /// Stores steps until `stop`, then those that are left, within a timeout.
+    /// Stores steps until `stop` is cancelled. Then stores the remaining steps, within a timeout.
     pub async fn run(self, stop: CancellationToken) {
         let Some(inner) = self.inner else { return };
-        // A commit with unknown result is retried for longer than a shutdown may take.
+        // The timeout is needed because a commit with an unknown result is retried for longer than a shutdown
+        // may take.
         let too_late = async {
             stop.cancelled().await;
             tokio::time::sleep(limits::TRACE_SHUTDOWN_TIMEOUT).await;
@@ -33,7 +34,7 @@ async fn store_until(inner: &Inner, stop: &CancellationToken) {
                 () = tokio::time::sleep(limits::TRACE_WRITE_INTERVAL) => {}
             }
         };
-        // At shutdown the last batch follows at once.
+        // A shutdown ends this wait, so that the last batch is stored at once.
         stop.run_until_cancelled(waiting).await;
         if !stop.is_cancelled() {
             store_all(inner, stop).await;
@@ -42,7 +43,7 @@ async fn store_until(inner: &Inner, stop: &CancellationToken) {
     store_all(inner, &CancellationToken::new()).await;
 }
 
-/// Stores everything that waits, unless it is interrupted.
+/// Stores all waiting steps, unless `stop` interrupts it.
 async fn store_all(inner: &Inner, stop: &CancellationToken) {
     let Some(store) = inner.store.get() else { return };
     loop {
@@ -84,7 +85,7 @@ mod tests {
 
     use super::*;
 
-    /// As when the network fails during a commit.
+    /// A commit has an unknown result if, for example, the network fails during it.
     #[tokio::test(start_paused = true)]
     async fn commit_with_unknown_result_does_not_delay_shutdown() {
         let commits = Arc::new(Semaphore::new(0));

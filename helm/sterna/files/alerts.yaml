@@ -1,4 +1,5 @@
-# Alert rules for Prometheus. docs/monitoring.md says for each what to do. Check: promtool check rules alerts.yaml
+# Alert rules for Prometheus. docs/monitoring.md says what to do about each alert.
+# To check this file, run: promtool check rules alerts.yaml
 groups:
   - name: sterna
     rules:
@@ -150,7 +151,8 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} logins are refused in each second"
       - alert: SternaCertificateExpires
-        # Half of the time that is left when a certificate should have been renewed, and at most 14 days.
+        # A certificate is renewed when a third of its lifetime is left. The alert fires when half of that time is left,
+        # but at most 14 days before the expiry.
         expr: >-
           sterna_certificate_expiry_timestamp_seconds - time()
           < clamp_max(sterna_certificate_lifetime_seconds / 6, 14 * 86400)

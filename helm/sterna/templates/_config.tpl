@@ -1,12 +1,12 @@
-{{/* "raft" where the nodes share storage for bodies, so that more of them can be added, else "local". */}}
+{{/* The metadata engine: "raft" if the storage for bodies is shared, so that nodes can be added, else "local". */}}
 {{- define "sterna.engine" -}}
 {{- $shared := or .Values.bodies.bucket (dig "bodies" "folder" "" .Values.config) -}}
 {{- dig "metadata" "engine" (ternary "raft" "local" (not (empty $shared))) .Values.config -}}
 {{- end -}}
 
 {{/*
-Never more than three by default, so that pods can be added and taken away without a change of the voters, which restarts
-all nodes.
+The number of voters. The default is at most three, so that adding or removing pods does not change the voters. Such a
+change restarts all nodes.
 */}}
 {{- define "sterna.voters" -}}
 {{- .Values.nodes.voters | default (ternary 3 1 (ge (int .Values.nodes.count) 3)) -}}
@@ -125,7 +125,7 @@ route:
 {{- end }}
 {{- end -}}
 
-{{/* The whole configuration as YAML: what the values say, then `config`. */}}
+{{/* The whole configuration as YAML: the settings derived from the values, overridden by `config`. */}}
 {{- define "sterna.config" -}}
 {{- $config := include "sterna.listenConfig" . | fromYaml -}}
 {{- $_ := set $config "server" (include "sterna.serverConfig" . | fromYaml) -}}

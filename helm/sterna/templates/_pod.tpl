@@ -1,5 +1,5 @@
 {{/*
-The pods of nodes and of frontends, as `template` of their controllers: the root context with `isFrontend`.
+The pod template for nodes and for frontends. The argument is the root context with the added key `isFrontend`.
 */}}
 {{- define "sterna.pod" -}}
 {{- $config := include "sterna.config" . | fromYaml }}
@@ -18,7 +18,7 @@ metadata:
 spec:
   serviceAccountName: {{ include "sterna.serviceAccount" . }}
   automountServiceAccountToken: false
-  # Otherwise Kubernetes sets variables such as STERNA_PORT. They are not settings of the server.
+  # Service links would set variables such as STERNA_PORT, which look like settings of the server but are not.
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ add $config.server.closing_delay_seconds $config.server.shutdown_grace_seconds 20 }}
   {{- with .Values.image.pullSecrets }}
@@ -38,7 +38,7 @@ spec:
     runAsGroup: 10001
     fsGroup: 10001
     {{- end }}
-    # By default, each start would make the keys in the data folder readable by the group.
+    # With the default policy, each start would make the keys in the data folder readable by the group.
     fsGroupChangePolicy: OnRootMismatch
   {{- $recovery := list }}
   {{- if .isFrontend }}
@@ -53,7 +53,7 @@ spec:
     {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- with $recovery }}
-    # Makes this node the whole cluster. It is the only one while `recovery` is set.
+    # Makes this node the whole cluster. No other node runs while `recovery` is set.
     - name: recover
       image: {{ include "sterna.image" $ }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
@@ -174,7 +174,8 @@ spec:
     - topologyKey: kubernetes.io/hostname
       maxSkew: 1
       whenUnsatisfiable: {{ ternary "ScheduleAnyway" "DoNotSchedule" .isFrontend }}
-      # Machines with taints, such as lost ones, do not count. So their pods can move to other machines.
+      # Machines with taints, such as lost machines, do not count for the spread, so their pods can move to other
+      # machines.
       nodeTaintsPolicy: Honor
       labelSelector: {{ include $podSelector . | fromYaml | toJson }}
     - topologyKey: topology.kubernetes.io/zone
@@ -209,7 +210,7 @@ envFrom:
 {{- end -}}
 {{- end -}}
 
-{{/* Secrets are mounted as folders: files that are mounted by subPath are never updated. */}}
+{{/* Secrets are mounted as folders, because files that are mounted by subPath are never updated. */}}
 {{- define "sterna.volumeMounts" -}}
 - {name: data, mountPath: /var/lib/sterna}
 - {name: config, mountPath: /etc/sterna, readOnly: true}

@@ -6,7 +6,7 @@ metadata:
   {{- include "sterna.metadata" (list . "" dict) | nindent 2 }}
 spec:
   maxUnavailable: 1
-  # Pods that are not ready can be evicted while enough others are.
+  # A pod that is not ready can be evicted as long as enough other pods are ready.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     {{- include "sterna.nodePods" . | nindent 4 }}

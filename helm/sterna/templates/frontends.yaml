@@ -39,7 +39,7 @@ spec:
         name: cpu
         target: {type: Utilization, averageUtilization: {{ $frontends.autoscaling.cpuPercent }}}
   behavior:
-    # Each pod that is taken away closes its clients' connections, so this is done slowly.
+    # Removing a pod closes the connections of its clients, so the autoscaler scales down slowly.
     scaleDown:
       stabilizationWindowSeconds: 600
       policies: [{type: Pods, value: 1, periodSeconds: 120}]

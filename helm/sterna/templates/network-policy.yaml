@@ -28,7 +28,7 @@ spec:
       ports:
         - {protocol: TCP, port: cluster}
     {{- if .Values.region.name }}
-    # And from those of the other region.
+    # The cluster's own traffic, from the nodes of the other region.
     - ports:
         - {protocol: TCP, port: cluster}
       {{- with .Values.region.networks }}

@@ -29,7 +29,7 @@ spec:
     {{- end }}
     {{- end }}
 ---
-# DNS names of the nodes, by which they find each other. So nodes that are not ready have one too.
+# Gives the nodes the DNS names by which they find each other. A node needs its name before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -66,7 +66,7 @@ spec:
 {{- $pod := printf "%s-%d" (include "sterna.fullname" $) $index }}
 {{- $name := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.region.domain) }}
 ---
-# The other region reaches this pod here. So do the pods of this one, also before it is ready.
+# The pods of both regions reach this pod through this Service, even before it is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,5 @@
-//! Publishes the answers to the challenges of an order: in the store, from which every node answers, or in DNS.
+//! Publishes the answers to the challenges of an order, either in the store, from which every node serves
+//! them, or in DNS.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(super) fn challenge_type(kind: ChallengeKind) -> ChallengeType {
 }
 
 impl<'a> PublishedChallenges<'a> {
-    /// Prepares an order. Deletes what an interrupted one has left.
+    /// Prepares an order. Deletes the answers that an interrupted order has left in the store.
     pub(super) async fn begin(
         store: &'a CertificateStore,
         settings: &AcmeSection,
@@ -70,8 +71,8 @@ impl<'a> PublishedChallenges<'a> {
         Ok(self.store.put_challenge(stored, answer).await?)
     }
 
-    /// Waits until the authority can see all answers. Nodes read theirs from the store for each request, so only
-    /// DNS needs time.
+    /// Waits until the authority can see all answers. Nodes read the answers from the store for each request,
+    /// so only DNS needs time.
     pub(super) async fn wait_until_visible(&self) {
         tokio::time::sleep(self.wait).await;
     }
@@ -100,8 +101,8 @@ fn dns_updater(settings: &AcmeDnsSection) -> anyhow::Result<DnsUpdater> {
     Ok(DnsUpdater::new(server, key))
 }
 
-/// Returns the server name that the authority requests in a TLS handshake: an address is written as in reverse DNS
-/// (RFC 8738 §6).
+/// Returns the server name that the authority requests in its TLS handshake. For an IP address that is its
+/// reverse DNS name (RFC 8738 §6).
 fn tls_server_name(identifier: &str) -> String {
     identifier.parse::<IpAddr>().map_or_else(|_| identifier.to_ascii_lowercase(), reverse_name)
 }

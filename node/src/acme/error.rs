@@ -22,10 +22,10 @@ pub(super) enum OrderError {
     /// The authority refused a request.
     #[error("{}", describe(.0))]
     Refused(Problem),
-    /// The authority offers other challenges only.
+    /// The authority does not offer the configured type of challenge.
     #[error("{0}: the authority does not offer this challenge")]
     NoChallenge(String),
-    /// The authority gave no reason.
+    /// The authority rejected the order without giving a reason.
     #[error("the authority has rejected the order")]
     Rejected,
     /// The authority took too long.

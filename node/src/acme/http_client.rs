@@ -1,4 +1,5 @@
-//! HTTPS client for requests to the authority. Records how long the authority wants to be left alone.
+//! HTTPS client for requests to the authority. Records the delay that the authority asks for in
+//! `Retry-After`.
 
 use std::path::Path;
 use std::pin::Pin;

@@ -1,6 +1,6 @@
-//! Certificates from a certificate authority (ACME, RFC 8555). One node orders and renews them for all, and
-//! keeps them in the store that the nodes share; every node uses them, and answers the authority's challenges,
-//! since a load balancer may send its requests to any of them.
+//! Certificates from a certificate authority (ACME, RFC 8555). One node orders and renews them for all nodes,
+//! and keeps them in the shared store. Every node uses the certificates. Every node also answers the
+//! authority's challenges, because a load balancer may send the authority's requests to any node.
 //!
 //! Reading order: [`service`] (what a node does), `stored` (uses the certificates), `renewal` (orders them) with
 //! `schedule` (when), `order` (gets one certificate) with `http_client`, `challenges` (publishes what the

@@ -76,7 +76,8 @@ impl Orders<'_> {
         Ok(account)
     }
 
-    /// Returns the key of the customer's account to which the new one belongs (RFC 8555 §7.3.4).
+    /// Returns the key for external account binding, which links the new ACME account to an existing customer
+    /// account at the authority (RFC 8555 §7.3.4).
     fn external_account(&self) -> anyhow::Result<Option<ExternalAccountKey>> {
         let (Some(id), Some(file)) = (&self.settings.account, &self.settings.account_key_file) else {
             return Ok(None);

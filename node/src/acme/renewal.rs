@@ -31,11 +31,13 @@ pub(super) struct Renewal {
 }
 
 impl Renewal {
-    /// Works until `stop`. An order in progress is dropped then; the node that gets the lease begins it anew.
+    /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the node that
+    /// gets the lease next starts it again.
     pub(super) async fn run(self, stop: CancellationToken) {
         let mut lease = self.store.lease();
         let work = async {
-            // After a restart the cause of a failure may be gone.
+            // Failed orders are retried at once after a restart, because the cause of the failure may be
+            // gone.
             let mut is_asked = true;
             loop {
                 let pause = self.renew_due(&mut lease, is_asked).await.unwrap_or_else(|error| {
@@ -51,8 +53,8 @@ impl Renewal {
         }
     }
 
-    /// Orders all certificates that are due. Returns when to look again. `is_asked`: an operator wants failed
-    /// orders to be repeated now.
+    /// Orders all certificates that are due, and returns the delay until the next check. `is_asked` means
+    /// that an operator wants failed orders to be retried now.
     async fn renew_due(&self, lease: &mut Lease, is_asked: bool) -> Result<Duration> {
         let mut pause = CERTIFICATES_INTERVAL;
         let mut is_held = false;
@@ -63,7 +65,7 @@ impl Renewal {
                 if !is_held {
                     return Ok(RENEW_INTERVAL);
                 }
-                // The previous holder may have ordered it since.
+                // The previous holder of the lease may have ordered the certificate in the meantime.
                 delay = self.delay(names, is_asked).await?;
             }
             if delay.is_zero() {
@@ -98,12 +100,12 @@ impl Renewal {
         Ok(until_renewal.max(until_retry))
     }
 
-    /// Orders a certificate, and stores it or the failure.
+    /// Orders a certificate, and stores either the certificate or the failure.
     async fn order(&self, names: &[String]) -> Result<()> {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
-        // Counts as failed until it succeeds: if the store accepts no changes, the authority must not be asked
-        // again and again.
+        // The order is recorded as failed until it succeeds. If the store accepts no writes, the function
+        // returns here, so the authority is not asked again and again.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");
@@ -133,7 +135,8 @@ impl Renewal {
         Ok(())
     }
 
-    /// Stores a certificate. Repeats it until it succeeds: authorities issue few certificates for the same names.
+    /// Stores a certificate, and retries until that succeeds. The certificate must not be lost, because
+    /// authorities limit how many they issue for the same names.
     async fn save(&self, certificate: &IssuedCertificate) {
         while let Err(error) = self.store.put_certificate(certificate, Timestamp::now()).await {
             tracing::warn!(names = ?certificate.names, %error, "cannot store a new certificate, retrying");
@@ -142,7 +145,7 @@ impl Renewal {
     }
 }
 
-/// Renews the lease until another node has it.
+/// Keeps renewing the lease. Returns when another node has taken it over.
 async fn keep(lease: &mut Lease) {
     loop {
         tokio::time::sleep(RENEW_INTERVAL).await;

@@ -56,8 +56,8 @@ impl ChallengeResponder for TlsResponder {
     }
 }
 
-/// Creates the certificate with the answer: for the name alone, with the hash of the key authorization in an
-/// extension (RFC 8737 §3).
+/// Creates the certificate that answers the challenge. It contains only the name being validated, and an
+/// extension with the hash of the key authorization (RFC 8737 §3).
 fn tls_config(answer: &ChallengeAnswer) -> anyhow::Result<Arc<ServerConfig>> {
     let hash = digest(&SHA256, answer.key_authorization.as_bytes());
     let mut params = CertificateParams::new([answer.identifier.clone()])?;

@@ -20,8 +20,9 @@ pub(super) struct Validity {
 }
 
 impl Validity {
-    /// Returns when to renew the certificate: at two thirds of its lifetime, and up to a twentieth of it later,
-    /// so that installations do not all ask at the same time. `seed` decides that, and is the same on all nodes.
+    /// Returns when to renew the certificate: after two thirds of its lifetime, plus a jitter of up to a
+    /// twentieth of the lifetime, so that installations do not all renew at the same time. `seed` determines
+    /// the jitter, and is the same on all nodes.
     pub(super) fn renewal(self, seed: u8) -> Timestamp {
         let life = self.until.since(self.from);
         self.from.plus(life * 2 / 3 + life / 20 * u32::from(seed) / 256)
@@ -37,7 +38,7 @@ pub(super) fn validity(chain: &str) -> anyhow::Result<Validity> {
     Ok(Validity { from: time(from.timestamp()), until: time(until.timestamp()) })
 }
 
-/// Returns how long a certificate need not be renewed; zero if it is due, missing or damaged.
+/// Returns the time until a certificate is due for renewal; zero if it is due, missing or damaged.
 pub(super) fn until_renewal(chain: Option<&str>, now: Timestamp) -> Duration {
     let validity = chain.and_then(|chain| Some((validity(chain).ok()?, chain)));
     validity.map_or(Duration::ZERO, |(validity, chain)| {
@@ -53,7 +54,8 @@ pub(super) fn after_failure(
 ) -> FailedOrder {
     let failures = before.map_or(0, |failed| failed.failures);
     let delay = Backoff::new(ACME_RETRY_MIN, ACME_RETRY_MAX).after(failures).next_delay();
-    // Without a requested pause it is not `now`: after a restart the store's clock can be a little behind.
+    // Without a requested pause, `limited_until` is 0 rather than `now`. After a restart the store clock can
+    // be a little behind, and `now` would then delay the retry.
     let limited_until = pause.map_or(Timestamp::from_secs(0), |pause| now.plus(pause.min(ACME_PAUSE_MAX)));
     let retry_at = now.plus(delay).max(limited_until);
     FailedOrder { failures: failures.saturating_add(1), retry_at, limited_until }

@@ -14,7 +14,7 @@ use super::responses::TlsResponder;
 use super::stored::StoredCertificates;
 use crate::config::{ChallengeKind, Config};
 
-/// The node's part in certificates from an authority. Clones share their state.
+/// This node's ACME service. Clones share their state.
 #[derive(Clone)]
 pub struct Acme {
     stored: StoredCertificates,
@@ -22,8 +22,8 @@ pub struct Acme {
 }
 
 impl Acme {
-    /// Uses the stored certificates, and answers challenges from now on. Returns `None` if the configuration does
-    /// not ask for it.
+    /// Uses the stored certificates, and answers challenges from now on. Returns `None` if the configuration
+    /// does not enable ACME.
     pub async fn open(config: &Config, store: &CertificateStore, tls: &ServerTls) -> Option<Self> {
         if !config.acme.enabled {
             return None;

@@ -1,4 +1,5 @@
-//! Puts the certificates in the store to use on this node, and follows their changes.
+//! Loads the certificates from the store into this node's TLS configuration, and reloads them when they
+//! change.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +20,7 @@ pub(super) struct StoredCertificates {
     pub(super) tls: ServerTls,
     /// The configured certificates, the default one first.
     pub(super) wanted: Arc<Vec<CertificateId>>,
-    /// Whether the first one replaces the default certificate from files.
+    /// Whether the first certificate in `wanted` replaces the default certificate that was loaded from files.
     pub(super) replace_default: bool,
     pub(super) state: Arc<State>,
 }
@@ -61,8 +62,8 @@ impl StoredCertificates {
         Ok(changed)
     }
 
-    /// Returns the certificates to use. While one is missing, those of an earlier configuration follow, which may
-    /// contain the same names.
+    /// Returns the certificates to use. While a configured certificate is missing, the unexpired certificates
+    /// of an earlier configuration are appended, because they may contain the same names.
     fn choose<'a>(&self, stored: &'a [IssuedCertificate], now: Timestamp) -> Vec<&'a IssuedCertificate> {
         let find = |id: &CertificateId| stored.iter().find(|one| one.id() == *id);
         let mut chosen: Vec<_> = self.wanted.iter().filter_map(find).collect();
@@ -75,7 +76,7 @@ impl StoredCertificates {
         chosen
     }
 
-    /// Uses each new certificate, forever.
+    /// Loads the certificates again whenever they change. Never returns.
     pub(super) async fn follow(self) {
         loop {
             let waiting = async { self.load().await?.await };

@@ -52,7 +52,8 @@ async fn run(backups: &BackupService) {
     }
 }
 
-/// Makes a backup. Returns the time if it failed, so that the next attempt waits.
+/// Makes a backup. If that fails, returns the time of the failure, so that the caller can delay the next
+/// attempt.
 async fn make(backups: &BackupService, interval: Duration) -> Option<Instant> {
     match backups.run(false, Some(interval), &|_| {}).await {
         Ok(_) => None,
@@ -60,7 +61,7 @@ async fn make(backups: &BackupService, interval: Duration) -> Option<Instant> {
             tracing::debug!(%reason, "no backup made by this node");
             Some(Instant::now())
         }
-        // It is logged already.
+        // `BackupService::run` logs a failed backup.
         Err(_) => Some(Instant::now()),
     }
 }

@@ -60,7 +60,7 @@ impl BackupService {
         (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))
     }
 
-    /// Returns whether there is a place for backups.
+    /// Returns whether a bucket or folder for backups is configured.
     pub(crate) fn is_configured(&self) -> bool {
         self.0.config.location().is_some()
     }
@@ -74,14 +74,15 @@ impl BackupService {
         Some(self.0.config.octets_per_second).filter(|octets| *octets > 0)
     }
 
-    /// Returns what all nodes know of the last backups.
+    /// Returns the state of the last backups, which all nodes share.
     pub(crate) async fn state(&self) -> Result<BackupState> {
         BackupState::load(&self.0.stores.mail_db).await
     }
 
-    /// Makes a backup. `Overloaded` if one is being made. `is_new_target`: accepts an empty target although earlier
-    /// backups were there. With `is_due` no backup is made if another node has made one since it became due; returns
-    /// `None` then.
+    /// Makes a backup. Fails with `Overloaded` if another backup is running. With `is_new_target`, an empty
+    /// target is accepted although it held earlier backups. If `is_due` is an interval and the last good
+    /// backup is more recent than that, for example because another node has just made one, makes no backup
+    /// and returns `None`.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,
@@ -126,7 +127,7 @@ impl BackupService {
         Ok((target.name().to_owned(), target.list().await?))
     }
 
-    /// Verifies all backups. `is_quick`: does not read message bodies.
+    /// Verifies all backups. With `is_quick`, message bodies are not read.
     pub(crate) async fn verify(
         &self,
         is_quick: bool,
@@ -135,14 +136,15 @@ impl BackupService {
         self.target().await?.verify(is_quick, self.octets_per_second(), progress).await
     }
 
-    /// Restores what is missing from the last backup that is not younger than `at`. Returns its time too.
+    /// Restores missing data from the last backup made at or before `at`. Returns the time of that backup and
+    /// the totals.
     pub(crate) async fn restore(
         &self,
         at: Option<Timestamp>,
         wish: RestoreWish,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(Timestamp, RestoreTotals)> {
-        // Two restores at once might both add a message.
+        // Two concurrent restores could each add the same message.
         let _restoring = self.0.restoring.lock().await;
         let backup = self.target().await?.open(at).await?;
         let Stores { directory, mail, bodies, .. } = &self.0.stores;

@@ -6,7 +6,8 @@ use sterna_storage::{Error, Result};
 
 use crate::config::{BackupLocation, BackupSection};
 
-/// Opens it, without a request to a bucket. `Invalid` if none is configured.
+/// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
+/// configured.
 pub(crate) async fn open_target(
     config: &BackupSection,
     cluster_key: Secret<[u8; 32]>,
@@ -16,7 +17,7 @@ pub(crate) async fn open_target(
         Some(BackupLocation::Folder(path)) => BackupTarget::folder(&path, cluster_key).await,
         Some(BackupLocation::Bucket(bucket)) => {
             BackupTarget::bucket(&bucket, cluster_key).map_err(|error| match error {
-                // The settings have the same names as those of the bucket for bodies.
+                // The error names a setting in `[bodies]`. The settings in `[backup]` have the same names.
                 Error::Invalid(text) => Error::Invalid(text.replace("bodies.", "backup.").into()),
                 error => error,
             })

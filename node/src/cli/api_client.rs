@@ -69,7 +69,7 @@ impl Client {
         self.list_matching(path, "").await
     }
 
-    /// Returns all items of a list that match `query`: parameters, each with `&` before it.
+    /// Returns all items of a list that match `query`, a string of parameters that each begin with `&`.
     pub(super) async fn list_matching(&self, path: &str, query: &str) -> anyhow::Result<Vec<Value>> {
         let mut items = Vec::new();
         let mut after = String::new();
@@ -120,7 +120,7 @@ impl Client {
         bail!("the server closed the connection before the operation was complete")
     }
 
-    /// Sends octets that are no JSON, and returns the JSON of the response.
+    /// Sends a body that is not JSON, and returns the JSON of the response.
     pub(super) async fn upload(&self, path: &str, octets: Bytes) -> anyhow::Result<Value> {
         read_json(self.send_octets(Method::POST, path, octets).await?).await
     }
@@ -175,8 +175,9 @@ impl Client {
         }
     }
 
-    /// Checks that the server knows the admin token, before the token is sent to it. Repeated for each
-    /// request: the server may have stopped since, and another local process may listen on its port.
+    /// Checks that the server knows the admin token, before the token is sent to it. The check is repeated
+    /// for each request, because the server may have stopped since, and another local process may listen on
+    /// its port.
     async fn verify_server(&self) -> anyhow::Result<()> {
         let nonce = format!("{:032x}", rand::random::<u128>());
         let request = Request::get(format!("{}/api/v1/proof/{nonce}", self.base)).body(Full::default())?;
@@ -230,7 +231,7 @@ fn first_address(config: &Config) -> anyhow::Result<SocketAddr> {
     Ok(address)
 }
 
-/// Returns the name of this program with its user, for the server's log.
+/// Returns the `User-Agent`, which names this program and the user running it, for the server's log.
 fn user_agent() -> String {
     let user = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
     let user: String = user.unwrap_or_default().chars().filter(char::is_ascii_graphic).collect();
@@ -246,13 +247,14 @@ fn read_token(file: &Path) -> anyhow::Result<Secret<String>> {
     })
 }
 
-/// Returns the parameters that have a value, each with `&` before it.
+/// Returns the parameters that have a value as a query string. Each parameter begins with `&`.
 pub(super) fn query_string<const N: usize>(parameters: [(&str, Option<String>); N]) -> String {
     let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
     given.map(|(name, value)| format!("&{name}={}", percent_encode(&value))).collect()
 }
 
-/// Percent-encodes a part of a path or query (RFC 3986 §2.1): all but letters, digits and `-._~@`.
+/// Percent-encodes a part of a path or query (RFC 3986 §2.1). Only letters, digits and `-._~@` stay as they
+/// are.
 pub(super) fn percent_encode(text: impl AsRef<str>) -> String {
     let mut out = String::new();
     for octet in text.as_ref().bytes() {

@@ -1,4 +1,4 @@
-//! What all commands share that use the admin API: the client, lists, and the results of changes.
+//! Code shared by all commands that use the admin API: the client, lists, and the results of changes.
 
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
@@ -34,8 +34,8 @@ impl ApiCommands {
         Ok(self.output.table(&items, columns)?)
     }
 
-    /// Prints the result of a change: a sentence, and in a cluster a second one about the nodes that have
-    /// applied it; or JSON.
+    /// Prints the result of a change as JSON or as a sentence. In a cluster, a second sentence says which
+    /// nodes have applied the change.
     pub(super) fn changed(&self, text: &str, value: &Value) -> anyhow::Result<()> {
         if self.output.json {
             return Ok(self.output.value(value)?);
@@ -48,7 +48,7 @@ impl ApiCommands {
     }
 }
 
-/// Fails if a change has no fields: the command was typed without options.
+/// Fails if a change has no fields, which means that the command was typed without options.
 pub(super) fn ensure_change(change: &impl Serialize, kind: &str) -> anyhow::Result<()> {
     match has_fields(change)? {
         true => Ok(()),

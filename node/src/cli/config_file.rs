@@ -75,7 +75,8 @@ mod tests {
             token_file,
             json: false,
         };
-        // Root may read every file. A thread has capabilities of its own.
+        // Root may read every file, so the test drops that capability. Capabilities are per thread, so other
+        // tests are not affected.
         let as_user = std::thread::spawn(move || {
             let mut own = capabilities(None).expect("capabilities");
             own.effective.remove(CapabilitySet::DAC_OVERRIDE | CapabilitySet::DAC_READ_SEARCH);

@@ -1,4 +1,5 @@
-//! Commands that write to the data folder do so as its owner: the server could not open files of root.
+//! Commands that write to the data folder run as the folder's owner, because the server could not open files
+//! that belong to root.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -9,8 +10,8 @@ use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use super::args::{ClusterCommand, Command, GlobalOptions, RegionCommand};
 
-/// Lets a command that root runs, and that writes to the data folder, continue as the owner of this folder. Must be
-/// called before the process has other threads: each has a user of its own.
+/// Switches to the owner of the data folder if root runs a command that writes to that folder. Must be called
+/// before the process starts other threads, because the switch applies only to the calling thread.
 pub fn assume_owner(place: &GlobalOptions, command: &Command) -> anyhow::Result<()> {
     let writes = matches!(
         command,
@@ -23,7 +24,7 @@ pub fn assume_owner(place: &GlobalOptions, command: &Command) -> anyhow::Result<
         return Ok(());
     }
     let data = place.configuration()?.server.data;
-    // A folder that does not exist will be created for root.
+    // If the folder does not exist, the command creates it as root.
     let Ok(folder) = fs::metadata(&data) else { return Ok(()) };
     let (user, group) = (Uid::from_raw(folder.uid()), Gid::from_raw(folder.gid()));
     if user.is_root() {

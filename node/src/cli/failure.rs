@@ -1,6 +1,6 @@
 //! Errors of the admin API, by what the caller can do.
 
-/// The server is away or overloaded: the same request may succeed later.
+/// The server is unavailable or overloaded, so the same request may succeed later.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Temporary(pub(super) String);
@@ -9,7 +9,7 @@ pub(super) struct Temporary(pub(super) String);
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub(super) struct Refusal {
-    /// As in `ErrorView`.
+    /// The kind of the error, as in `ErrorView`.
     pub(super) kind: String,
     pub(super) message: String,
 }

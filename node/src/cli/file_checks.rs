@@ -19,7 +19,8 @@ const EXPIRY_NOTICE_SECONDS: i64 = 14 * 24 * 60 * 60;
 pub(super) struct FileFindings {
     /// The server does not start with this file, or ignores it.
     pub(super) errors: Vec<String>,
-    /// What may be right elsewhere or for now: files that do not exist on this machine, names, dates.
+    /// Findings that may be harmless on another machine or for the time being: missing files, and the names
+    /// and dates of certificates.
     pub(super) warnings: Vec<String>,
 }
 
@@ -61,7 +62,7 @@ impl FileFindings {
                 }
             }
         }
-        // An authority issues certificates for the missing names.
+        // With ACME, the server orders certificates for the missing names.
         if !is_complete || config.acme.enabled {
             return;
         }
@@ -88,7 +89,8 @@ impl FileFindings {
         self.warnings.push(format!("{setting}: {} {state}", path.display()));
     }
 
-    /// A missing file may exist on the machine for which the configuration was written.
+    /// Reports a file that cannot be read. A missing file is only a warning, because it may exist on the
+    /// machine for which the configuration was written.
     fn add_unreadable(&mut self, setting: &str, path: &Path, error: &io::Error) {
         let path = path.display();
         match error.kind() {

@@ -1,11 +1,11 @@
-//! Parses the command line, and names the right command where people type one that other mail servers have.
+//! Parses the command line. If the user types a command of another mail server, suggests Sterna's equivalent.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 
 use super::args::Cli;
 
-/// Commands of other mail servers, and what does the same here.
+/// Commands of other mail servers, each with Sterna's equivalent.
 const COMMANDS: [(&str, &str); 7] = [
     ("status", "`sterna cluster status`, `sterna queue counts` and `sterna bodies status`"),
     ("flush", "`sterna queue retry --all`"),
@@ -16,7 +16,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ("log", "`journalctl -u sterna`"),
 ];
 
-/// Parses the arguments of this process. Ends it with a message if they are not valid.
+/// Parses the arguments of this process. Exits with a message if they are not valid.
 pub fn parse() -> Cli {
     Cli::try_parse().unwrap_or_else(|mut error| {
         let typed = match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {

@@ -14,8 +14,8 @@ use super::failure::{Refusal, Temporary};
 /// Whether a JSON document was printed: there is at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
 
-/// Prints an error with its causes to standard error. With `json` also to standard output, as the API reports errors,
-/// unless the command has printed its result.
+/// Prints an error with its causes to standard error. With `json`, also prints it to standard output in the
+/// API's error format, unless the command has already printed its result.
 pub fn print_error(error: &anyhow::Error, json: bool) {
     let message = format!("{error:#}");
     if json && !HAS_PRINTED.load(Ordering::Relaxed) {
@@ -31,7 +31,7 @@ pub fn print_error(error: &anyhow::Error, json: bool) {
     let _ = writeln!(io::stderr(), "sterna: {message}");
 }
 
-/// Returns whether the command failed only because its output is closed, as by `head`.
+/// Returns whether the command failed only because its output was closed, for example by `head`.
 pub fn is_closed_pipe(error: &anyhow::Error) -> bool {
     let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     error.downcast_ref::<io::Error>().is_some_and(is_closed)
@@ -108,7 +108,7 @@ impl Output {
     }
 }
 
-/// Returns the width of the terminal that standard output is; `None` for files and pipes.
+/// Returns the width of the terminal; `None` if standard output is a file or a pipe.
 fn terminal_width() -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
     (size.ws_col > 0).then_some(size.ws_col.into())
@@ -138,7 +138,7 @@ fn shorten(text: &str, width: usize) -> String {
     text.chars().take(start).chain(['…']).chain(text.chars().skip(length - end)).collect()
 }
 
-/// Formats a value as text. The field's name decides about units: sizes, times.
+/// Formats a value as text. The field's name determines whether the value is shown as a size or a time.
 pub(super) fn format_value(name: &str, value: &Value) -> String {
     match value {
         Value::Null => "-".into(),

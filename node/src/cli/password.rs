@@ -1,5 +1,5 @@
-//! Password input: prompted without echo, read from standard input, or generated. Never an argument: every
-//! local user can read those.
+//! Password input: prompted without echo, read from standard input, or generated. A password is never passed
+//! as an argument, because every local user can read the arguments of a process.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read as _, Write};
@@ -22,7 +22,7 @@ pub(super) struct PasswordInput {
 /// Letters and digits without those that look alike.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 
-/// Length of a generated password: 20 of 56 characters are 116 bits.
+/// Length of a generated password. 20 characters from an alphabet of 56 give 116 bits.
 const MADE_CHARACTERS: usize = 20;
 
 const PASSWORD: &str = "password";

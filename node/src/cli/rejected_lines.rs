@@ -9,7 +9,7 @@ use crate::limits;
 /// Counts the rejected lines, and keeps the first ones for `--json`.
 #[derive(Default)]
 pub(super) struct RejectedLines {
-    /// Their number.
+    /// Number of rejected lines.
     pub(super) count: u64,
     listed: Vec<Value>,
 }
@@ -33,7 +33,7 @@ impl RejectedLines {
         totals
     }
 
-    /// Fails if there are any.
+    /// Fails if any line was rejected.
     pub(super) fn ensure_none(&self) -> anyhow::Result<()> {
         match self.count {
             0 => Ok(()),

@@ -1,5 +1,5 @@
-//! Decides which records of one name and type to add and delete, so that a zone has those that a domain needs.
-//! Only records that Sterna would have written itself are deleted.
+//! Decides which records of one name and type to add and delete, so that a zone contains the records that a
+//! domain needs. Only records that Sterna would have written itself are deleted.
 
 use sterna_gateway::dns::RecordKind;
 
@@ -7,11 +7,11 @@ use sterna_gateway::dns::RecordKind;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct SetPlan {
     pub(super) add: Vec<String>,
-    /// Earlier records of Sterna.
+    /// Outdated records that Sterna has written earlier.
     pub(super) delete: Vec<String>,
-    /// Records of others that stay and that the administrator should know of.
+    /// Records that Sterna did not write. They stay, and are shown to the administrator.
     pub(super) foreign: Vec<String>,
-    /// Wanted records that are not added, because one of `foreign` has their place.
+    /// Wanted records that are not added, because they conflict with a record in `foreign`.
     pub(super) omitted: Vec<String>,
 }
 
@@ -19,7 +19,7 @@ pub(super) struct SetPlan {
 pub(super) fn plan(kind: RecordKind, wanted: &[String], published: &[String]) -> SetPlan {
     let mut plan = SetPlan::default();
     if kind == RecordKind::Exchange {
-        // The administrator may have chosen other preferences.
+        // MX records are compared by host only, because the administrator may have chosen other preferences.
         let without = |some: &[String], others: &[String]| {
             let is_absent = |one: &&String| !others.iter().any(|other| host(other) == host(one));
             some.iter().filter(is_absent).cloned().collect()
@@ -55,25 +55,25 @@ fn version(text: &str) -> String {
     }
 }
 
-/// Returns whether the two records cannot both be published.
+/// Returns whether the two records conflict, so that only one of them can be published.
 fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
-    // A DKIM key needs no version (RFC 6376 §3.6.1).
+    // A DKIM key record may omit its version tag (RFC 6376 §3.6.1).
     let is_key = || other.split(';').any(|tag| tag.trim().starts_with("p="));
     kind != RecordKind::Text
         || version(wanted) == version(other)
         || (version(wanted) == "v=dkim1" && is_key())
 }
 
-/// Returns whether `other` is an earlier form of the wanted record. DMARC and TLS reports never are: administrators
-/// change their policy and addresses.
+/// Returns whether `other` is an earlier form of the wanted record, written by Sterna. Records for DMARC and
+/// TLS reports never count as such, because administrators edit their policy and addresses.
 fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
     match (kind, version(wanted).as_str()) {
         (RecordKind::Service, _) => host(wanted) == host(other),
-        // Any further term may allow a third-party server.
+        // A record with any further term is not replaced, because that term may allow a third-party server.
         (RecordKind::Text, "v=spf1") => {
             other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
         }
-        // The selector is that of Sterna's key.
+        // The record has the selector of Sterna's key, so checking its form is enough.
         (RecordKind::Text, "v=dkim1") => {
             ["v=DKIM1; k=rsa; p=", "v=DKIM1; k=ed25519; p="].iter().any(|form| other.starts_with(form))
         }

@@ -1,5 +1,5 @@
-//! The answers to Outlook: Autodiscover version 1 in XML, and version 2 in JSON, which only leads to version
-//! 1.
+//! The answers to Outlook: Autodiscover version 1 in XML, and version 2 in JSON, which only refers the client
+//! to version 1.
 
 use quick_xml::Reader;
 use quick_xml::events::Event;
@@ -57,7 +57,7 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     )
 }
 
-/// Returns the answer of version 2: where this protocol is served, or an error that belongs into a reply
+/// Returns the answer of version 2: the URL at which `protocol` is served, or an error to send with status
 /// `400`. `host` is the name by which the client has reached this server.
 pub(super) fn endpoint(protocol: &str, host: &DomainName) -> Result<Value, Value> {
     // Outlook writes "Autodiscoverv1".

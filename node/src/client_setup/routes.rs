@@ -1,5 +1,5 @@
-//! Requests of mail programs, and their answers. Paths and parameters are compared without case, as Outlook
-//! needs it.
+//! Requests of mail programs, and their answers. Paths and parameters are compared case-insensitively,
+//! because Outlook requires that.
 
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub fn router(setup: ClientSetup) -> Router {
     Router::new().fallback(answer).with_state(Arc::new(setup))
 }
 
-/// Returns the routes of the HTTP port, which lead to the same address with HTTPS. Outlook follows only
-/// `302`.
+/// Returns the routes of the HTTP port, which redirect to the same URL with HTTPS. They use `302`, the only
+/// redirect that Outlook follows.
 pub fn redirect_to_https(servers: MailServers) -> Router {
     let redirect = async |State(servers): State<Arc<MailServers>>, request: Request| {
         let host = requested_host(request.headers()).unwrap_or_else(|| servers.host_name.clone());
@@ -94,7 +94,8 @@ fn xml(document: String) -> Response {
     ([(CONTENT_TYPE, "application/xml; charset=utf-8")], document).into_response()
 }
 
-/// Returns the domain of the requested settings: that of the address, else the one that was asked.
+/// Returns the domain for which settings are requested: the domain of the address in the query, or else the
+/// requested host name without `autoconfig.`.
 fn mail_domain(uri: &Uri, headers: &HeaderMap) -> Option<DomainName> {
     if let Some(address) = address(uri, "emailaddress") {
         return Some(address.domain().clone());

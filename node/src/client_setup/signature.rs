@@ -1,4 +1,5 @@
-//! Signs a document with a TLS certificate, as CMS `SignedData` that contains it (RFC 5652 §5).
+//! Signs a document with a TLS certificate. The result is CMS `SignedData` that contains the document
+//! (RFC 5652 §5).
 
 use aws_lc_rs::digest::{self, SHA256, SHA384};
 use rustls::SignatureScheme;
@@ -26,8 +27,8 @@ const SCHEMES: [SignatureScheme; 3] = [
     SignatureScheme::RSA_PKCS1_SHA256,
 ];
 
-/// Returns the signed document. `None` if a device would not trust the signature more than none: the certificate is
-/// self-signed or not valid now, or its key is neither RSA, P-256 nor P-384.
+/// Returns the signed document. Returns `None` if a device would treat it like an unsigned one, because the
+/// certificate is self-signed or not valid now, or its key is not RSA, P-256 or P-384.
 pub(super) fn sign(key: &CertifiedKey, document: &[u8]) -> Option<Vec<u8>> {
     let (_, leaf) = x509_parser::parse_x509_certificate(key.cert.first()?).ok()?;
     if leaf.issuer().as_raw() == leaf.subject().as_raw() || !leaf.validity().is_valid() {

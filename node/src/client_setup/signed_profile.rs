@@ -6,7 +6,7 @@ use sterna_storage::types::Address;
 use super::mail_servers::MailServers;
 use super::{apple_profile, signature};
 
-/// What the answers to mail programs are made of.
+/// The settings and certificates from which the answers to mail programs are built.
 #[derive(Debug, Clone)]
 pub struct ClientSetup {
     /// What is announced.
@@ -16,8 +16,8 @@ pub struct ClientSetup {
 }
 
 impl ClientSetup {
-    /// Returns the profile of an address, and whether it is signed: only if a certificate for the announced host name
-    /// allows it.
+    /// Returns the profile for an address, and whether it is signed. It is signed only if a certificate for
+    /// the announced host name is suitable for signing.
     pub fn signed_profile(&self, address: &Address) -> (Vec<u8>, bool) {
         let document = apple_profile::document(&self.servers, address).into_bytes();
         let keys = self.tls.iter().flat_map(ServerTls::loaded);
@@ -29,7 +29,7 @@ impl ClientSetup {
     }
 }
 
-/// Returns path and query of that profile on the HTTPS port.
+/// Returns the path and query at which the HTTPS port serves the profile for an address.
 pub fn signed_profile_path(address: &Address) -> String {
     let address: String = url::form_urlencoded::byte_serialize(address.to_string().as_bytes()).collect();
     format!("/email.mobileconfig?email={address}&signed=yes")

@@ -84,7 +84,8 @@ impl ClusterFolder {
         self.0.join("removed")
     }
 
-    /// Exists once this node's region has become the primary one, and its copy of the bodies their storage.
+    /// Exists once this node's region has become the primary region, and its copy of the bodies has become
+    /// the body store.
     fn promoted(&self) -> PathBuf {
         self.0.join("promoted")
     }
@@ -98,8 +99,8 @@ impl ClusterFolder {
         self.load_certificate(&self.node())
     }
 
-    /// Loads the certificate to use at `now`. If the latest one is not valid yet, returns the previous one if
-    /// that is valid: a clock that was ahead had caused a renewal with a later start.
+    /// Loads the certificate to use at `now`. If the latest certificate is not valid yet, returns the
+    /// previous one, provided that it is valid. This happens if the clock was ahead at the last renewal.
     pub fn credentials_at(&self, now: Timestamp) -> anyhow::Result<Option<NodeCertificate>> {
         let credentials = self.credentials()?;
         if credentials.as_ref().is_none_or(|credentials| credentials.facts.from <= now) {
@@ -177,12 +178,12 @@ impl ClusterFolder {
         data_folder::create(&self.removed(), b"")
     }
 
-    /// Records that this standby's copy of the bodies is their storage from now on.
+    /// Records that this standby's copy of the bodies is the body store from now on.
     pub fn mark_promoted(&self) -> io::Result<()> {
         data_folder::create(&self.promoted(), b"")
     }
 
-    /// Returns whether a standby's copy of the bodies has become their storage.
+    /// Returns whether this standby's copy of the bodies has become the body store.
     pub fn is_promoted(&self) -> bool {
         self.promoted().exists()
     }
@@ -205,7 +206,7 @@ impl ClusterFolder {
         data_folder::create(&self.new_cluster_file(), format!("{id}\n").as_bytes())
     }
 
-    /// Deletes that id.
+    /// Deletes the id that [`Self::save_new_cluster`] has saved.
     pub fn delete_new_cluster(&self) -> io::Result<()> {
         self.delete_file(&self.new_cluster_file())
     }

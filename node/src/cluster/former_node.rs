@@ -1,4 +1,5 @@
-//! The data folder of a stopped node of a former primary region, opened to read what that region has accepted alone.
+//! The data folder of a stopped node of a former primary region. It is opened to read the mail that only that
+//! region has accepted.
 
 use std::path::Path;
 
@@ -14,12 +15,13 @@ use crate::config::Config;
 /// An open data folder. Its databases can only be read.
 pub(crate) struct FormerNode {
     groups: [SurvivorData; 2],
-    /// What it contains.
+    /// The databases in the folder.
     pub(crate) databases: InstallationDatabases,
 }
 
 impl FormerNode {
-    /// Opens the data folder `data` of a node that this cluster has removed. From then on no server starts with it.
+    /// Opens the data folder `data` of a node that this cluster has removed. Marks the folder as removed, so
+    /// that no server starts with it again.
     pub(crate) async fn open(config: &Config, cluster: &ClusterNode, data: &Path) -> anyhow::Result<Self> {
         let folder = ClusterFolder::below(data);
         let credentials = folder.credentials()?;

@@ -22,12 +22,13 @@ impl SilentFrontends {
         Self { roster, since: BTreeMap::new() }
     }
 
-    /// Forgets what was observed: another node leads.
+    /// Forgets which frontends were silent. Called when another node is the leader.
     pub(super) fn clear(&mut self) {
         self.since.clear();
     }
 
-    /// Returns whether there are frontends, and forgets those that have left and whose certificates have expired.
+    /// Returns whether the cluster has any frontends. Also deletes the records of frontends that have left,
+    /// once their certificates have expired.
     pub(super) async fn exist(&self) -> Result<bool> {
         let nodes = self.roster.nodes().await?;
         let (left, present) =
@@ -40,7 +41,8 @@ impl SilentFrontends {
         Ok(!present.is_empty())
     }
 
-    /// Takes the nodes that do not answer now. Removes frontends that have been silent for too long.
+    /// Records that the nodes in `silent` do not answer now, and removes the frontends that have been silent
+    /// for too long.
     pub(super) async fn observe(&mut self, silent: &[NodeId]) -> Result<()> {
         for node in self.overdue(silent, Instant::now()) {
             let nodes = self.roster.nodes().await?;

@@ -27,19 +27,21 @@ pub(super) struct Generation {
     identity: Identity,
     bucket: Bucket,
     folders: [ReplicaFolder; 2],
-    /// Where old copies of the folders would go that did not exist at the start. An empty folder is no old copy:
-    /// the group knows this node by another one, and does not let it vote.
+    /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
+    /// Such an empty folder does not count as an old copy: the group knows this node by the incarnation of
+    /// another folder, and does not let it vote.
     created: Vec<PathBuf>,
     stated: StatedData,
     /// Whether the folders were compared with the bucket since the start.
     is_compared: AtomicBool,
-    /// Whether a comparison has found an old copy since then: the bucket was unavailable at the start, or the
-    /// whole machine went back to an earlier state while it ran.
+    /// Whether a comparison after the start has found an old copy. That happens if the bucket was unavailable
+    /// at the start, or if the whole machine was reverted to an earlier state while it ran.
     is_outdated: watch::Sender<bool>,
 }
 
 impl Generation {
-    /// Opens the bucket, without a request, and the closed folders of the groups.
+    /// Opens the bucket, without sending a request, and the folders of the groups. The groups must not be
+    /// open yet.
     pub(super) async fn open(
         config: &Config,
         identity: Identity,
@@ -60,9 +62,10 @@ impl Generation {
         Self { identity, bucket, folders, created, stated, is_compared, is_outdated }
     }
 
-    /// Replaces folders that are old copies by empty ones, and raises the generation. To be called before the
-    /// groups are opened. If the bucket does not answer, `introduction` to the other nodes shows what they
-    /// remember of the last start; the bucket is compared later.
+    /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
+    /// the groups are opened. If the bucket does not answer, awaits `introduction`, which connects to the
+    /// other nodes, and compares the folders with the generation that those nodes remember. The comparison
+    /// with the bucket then follows later.
     pub(super) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
             Ok(Some(witnessed)) => {
@@ -72,7 +75,8 @@ impl Generation {
                     tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
                 }
             }
-            // The first start of this node with this release or this bucket.
+            // The bucket has no generation for this node, so this is its first start with this release or
+            // this bucket.
             Ok(None) => {}
             Err(error) => {
                 tracing::warn!(%error, "bucket unavailable: whether the data folder is an old copy is checked later");
@@ -92,7 +96,8 @@ impl Generation {
         Ok(next)
     }
 
-    /// Raises the generation at intervals until `stop`, and compares first if the start could not.
+    /// Raises the generation at intervals until `stop`. If the folders could not be compared with the bucket
+    /// at the start, compares them first.
     pub(super) async fn keep_raising(&self, stop: CancellationToken) {
         let raising = async {
             loop {
@@ -108,8 +113,8 @@ impl Generation {
         stop.run_until_cancelled(raising).await;
     }
 
-    /// Raises the generation once more when the groups are closed: copies made until now are old ones from
-    /// now on.
+    /// Raises the generation once more after the groups are closed, so that every copy of the folders made so
+    /// far counts as an old copy.
     pub(super) async fn end(&self) {
         if !self.is_compared.load(Ordering::Acquire) {
             return;
@@ -120,7 +125,8 @@ impl Generation {
         }
     }
 
-    /// Resolves when the data prove to be an old copy after the start. The next one replaces it.
+    /// Resolves if the data folder turns out to be an old copy while the node runs. The next start replaces
+    /// the copy.
     pub(super) async fn wait_outdated(&self) {
         // The sender is in `self`, so there is no error.
         let _ = self.is_outdated.subscribe().wait_for(|is_outdated| *is_outdated).await;
@@ -158,8 +164,8 @@ impl Generation {
     }
 }
 
-/// Raises the generation of lost nodes in the bucket beyond what their folders may have, so that they do not
-/// take part in a group if they start again.
+/// Raises the generation of lost nodes in the bucket above any value that their folders may hold, so that
+/// they do not take part in a group if they start again.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {
@@ -169,7 +175,7 @@ pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if the bucket has no ownership marker: a shared folder may not be mounted.
+/// Fails if the bucket has no ownership marker, which can mean that a shared folder is not mounted.
 async fn ensure_owned(bucket: &Bucket) -> Result<()> {
     let lacks = || Error::Unavailable(format!("{} has no ownership marker", bucket.name()).into());
     bucket.owner().await?.map(drop).ok_or_else(lacks)
@@ -250,7 +256,7 @@ mod tests {
             self.groups.each_ref().map(ReplicaFolder::of)
         }
 
-        /// As a process that starts.
+        /// Creates the `Generation` as a starting process does.
         fn start(&self) -> Generation {
             let identity = Identity { cluster: ClusterId([7; 16]), node: NodeId(3) };
             Generation::new(identity, self.bucket.clone(), self.folders(), StatedData::default())

@@ -51,9 +51,9 @@ pub struct ClusterNode {
     progress: AppliedVersion,
     pub(super) config: Arc<Group>,
     mail: Arc<Group>,
-    /// If `cluster.standby` is set.
+    /// Present if `cluster.standby` is set.
     pub(super) standby: Option<Arc<Standby>>,
-    /// Of the data in this node's folders; `None` for a frontend, whose folders contain nothing.
+    /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
     pub(super) generation: Option<Arc<Generation>>,
     pub(super) health: Readiness,
     /// Which data formats all nodes read.
@@ -62,8 +62,8 @@ pub struct ClusterNode {
 }
 
 impl ClusterNode {
-    /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. States in `health`
-    /// what it waits for.
+    /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
+    /// `health` what the node is waiting for.
     pub async fn start(config: &Config, health: Readiness) -> anyhow::Result<Arc<Self>> {
         let data = &config.server.data;
         let folder = ClusterFolder::below(data);
@@ -152,7 +152,8 @@ impl ClusterNode {
     /// Waits until both Raft groups are available; the first node of a new cluster creates them. Waits
     /// forever without a quorum.
     pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
-        // Other removed nodes may be a majority of the voters that this one knows.
+        // First asks all nodes whether this node was removed. Waiting for a quorum would not always reveal
+        // that, because most of the voters that this node knows may have been removed too.
         self.caller.introduce(self.identity.node).await;
         if self.peers.has_left(self.identity.node) {
             return Err(self.restart_required().await);
@@ -180,13 +181,14 @@ impl ClusterNode {
         }
         self.point_groups_at_peers();
         self.await_answer(&self.mail).await;
-        // Before the node serves, so that it does not count as ready until `watch_groups` has looked.
+        // The health is set before the node serves, so that a node with an old copy does not count as ready
+        // before the first check of `watch_groups`.
         let health = ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() };
         self.health.set_cluster_health(health);
         Ok(())
     }
 
-    /// Waits until the group can be read, and logs that at intervals.
+    /// Waits until the group can be read, and logs at intervals that it is still waiting.
     async fn await_answer(&self, group: &Arc<Group>) {
         let reason = old_copies::obstacle(group).unwrap_or_else(|| no_quorum(group.name()));
         self.health.set_startup_phase(reason);
@@ -223,9 +225,10 @@ impl ClusterNode {
         self.groups().iter().find_map(|group| old_copies::obstacle(group))
     }
 
-    /// Resolves when only a restart helps: a group has stopped because its disk was full, and there is free
-    /// space again; the data folder is an old copy, which the start could not notice; or this node was
-    /// removed, which its next start finds in its folder.
+    /// Resolves when the node needs a restart, which happens in four cases. A group has stopped because its
+    /// disk was full, and there is free space again. The data folder is an old copy, and that could not be
+    /// detected at the start. The certificate of a frontend has expired. Or this node was removed, which is
+    /// then recorded in its folder for the next start.
     pub async fn restart_required(&self) -> anyhow::Error {
         tokio::select! {
             reason = self.reopening_required() => reason,
@@ -251,7 +254,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when a frontend could not renew its certificate in time. Other nodes keep theirs for longer.
+    /// Resolves when this node is a frontend and its certificate has expired. Never resolves on other nodes,
+    /// which have longer-lived certificates.
     async fn identity_expired(&self) {
         while !self.site.is_frontend || self.live.current().facts.until > Timestamp::now() {
             tokio::time::sleep(limits::RENEWAL_CHECK_INTERVAL).await;
@@ -270,7 +274,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when the groups have no quorum: nothing can be handed over to other nodes then.
+    /// Resolves when the groups have lost their quorum. Without a quorum, nothing can be handed over to other
+    /// nodes.
     pub async fn quorum_lost(&self) {
         let mut failures = 0;
         while failures < limits::LOST_QUORUM_CHECKS {
@@ -280,7 +285,8 @@ impl ClusterNode {
         }
     }
 
-    /// Removes this frontend from the cluster. Its next start joins anew, whatever comes of this.
+    /// Removes this frontend from the cluster. At its next start it joins as a new node, whether or not the
+    /// removal succeeds.
     async fn leave(&self) {
         if let Err(error) = self.folder.mark_removed() {
             tracing::warn!(%error, "cannot save that this frontend leaves the cluster");
@@ -338,12 +344,13 @@ impl ClusterNode {
         self.identity
     }
 
-    /// Returns where this node is.
+    /// Returns this node's site: its region, its mail host names, and whether it is a frontend.
     pub fn site(&self) -> &Site {
         &self.site
     }
 
-    /// Returns whether this node is in a backup region: it states a region, which is not that of the voters.
+    /// Returns whether this node is in a backup region: it has a configured region that differs from the
+    /// region of the voters.
     pub fn is_backup(&self) -> bool {
         let votes = self.is_voter() || self.voters.contains(&self.address);
         self.site.region.is_some()
@@ -420,7 +427,8 @@ impl ClusterNode {
         self.wait_applied(0, timeout).await.pending.into_iter().map(|(node, _)| node).collect()
     }
 
-    /// Returns whether a node has found an old copy of its data, and a group has not taken it in again yet.
+    /// Returns whether `node` has found an old copy of its data and is still waiting to be added to a group
+    /// again.
     pub fn has_old_copy(&self, node: NodeId) -> bool {
         let stated = self.peers.stated();
         self.groups().iter().any(|group| match stated.incarnation(node, group.name()) {

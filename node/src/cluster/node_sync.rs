@@ -1,5 +1,5 @@
-//! Copies the stored node list into the node table, and to the disk for the next start. Corrects what the
-//! list says of this node's site and of the nodes' releases.
+//! Copies the stored node list into the node table, and to the disk for the next start. Also corrects this
+//! node's site and the nodes' data formats in the stored list.
 
 use sterna_storage::Error;
 use sterna_storage::cluster::{Node, NodeAddress, RegionName, Roster, Site};
@@ -92,8 +92,8 @@ impl NodeSync {
         members
     }
 
-    /// Stores where this node is, unless the list has it. An older release that changes the node's record
-    /// removes it there.
+    /// Stores this node's site if the node list has a different one. That can happen because an older release
+    /// drops the site when it rewrites the node's record.
     async fn correct_site(&self, nodes: &[Node]) -> Result<(), Error> {
         match current(nodes).find(|node| node.id == self.node) {
             Some(known) if known.site != self.site => self.roster.set_site(self.node, &self.site).await,
@@ -101,8 +101,9 @@ impl NodeSync {
         }
     }
 
-    /// Stores the data format of this node, and those of others that have reported another one than the list
-    /// has: a node that went back to the first release does not correct its own.
+    /// Stores the data format of this node, and of every other node that has reported a format different from
+    /// the stored one. This node does so for the others because a node that was downgraded to the first
+    /// release does not correct its own record.
     async fn correct_data_formats(&self, nodes: &[Node]) -> Result<(), Error> {
         for node in current(nodes) {
             let reported = match node.id == self.node {

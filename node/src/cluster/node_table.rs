@@ -23,13 +23,12 @@ pub struct NodeList {
     pub removed: BTreeSet<NodeId>,
     /// Region of the voters; `None` if they state none.
     pub primary_region: Option<RegionName>,
-    /// Whether this is the complete stored list, and the database is available: then there are no other
-    /// nodes.
+    /// Whether this is the complete stored list and the database is available. If so, no other nodes exist.
     pub is_complete: bool,
 }
 
-/// Reason to reject a node although the cluster's CA signed its certificate. A node's disk contains what is
-/// needed to issue certificates, and may be stolen: a signature alone is not enough.
+/// Reason to reject a node although the cluster's CA signed its certificate. A signature alone is not enough,
+/// because a node's disk contains what is needed to issue certificates, and may be stolen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exclusion {
     /// It was removed.
@@ -79,7 +78,8 @@ struct Inner {
     members: watch::Sender<Arc<NodeList>>,
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
     /// Reported addresses of nodes that may have joined while this one was off. One of them may be the
-    /// leader, without which the node list cannot be read. Cleared once it is read.
+    /// leader, without which the node list cannot be read. The map is cleared once the node list has been
+    /// read.
     unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
     /// The node that has rejected this one as removed.
     removed_by: watch::Sender<Option<NodeId>>,
@@ -91,7 +91,8 @@ struct Inner {
 /// An address reported by its node but not stored yet.
 #[derive(Debug)]
 struct AddressChange {
-    /// The stored address at that time. While the list still contains it, the reported one is used.
+    /// The address that was stored when the node reported a new one. As long as the node list still contains
+    /// `from`, the address `to` is used instead.
     from: NodeAddress,
     to: NodeAddress,
 }
@@ -123,8 +124,8 @@ impl NodeTable {
         self.0.members.send_if_modified(|current| {
             let differs = **current != members;
             if differs {
-                // The first list after a start often equals the saved one, except that it is complete: that
-                // is no change.
+                // The first list after a start often differs from the saved one only in `is_complete`. That
+                // does not count as a change.
                 is_news = (&current.addresses, &current.removed) != (&members.addresses, &members.removed);
                 *current = Arc::new(members);
             }
@@ -145,7 +146,7 @@ impl NodeTable {
         });
     }
 
-    /// Takes the address that a node reports for itself. Returns whether a known node has a new address.
+    /// Records the address that a node reports for itself. Returns whether a known node has a new address.
     /// Addresses of unknown nodes are kept only while the list is incomplete.
     pub fn report_address(&self, node: NodeId, address: NodeAddress) -> bool {
         let members = self.current();
@@ -167,7 +168,7 @@ impl NodeTable {
         })
     }
 
-    /// Takes the data format that a node reports for itself when it connects.
+    /// Records the data format that a node reports for itself when it connects.
     pub fn report_data_format(&self, node: NodeId, format: DataFormat) {
         self.0.data_formats.lock().insert(node, format);
     }
@@ -198,7 +199,8 @@ impl NodeTable {
         self.0.members.borrow().removed.contains(&node)
     }
 
-    /// Records that the node `by` rejects this one as removed. The list of this node may be too old to show it.
+    /// Records that the node `by` has rejected this node as removed. This node's own list may be too old to
+    /// show the removal.
     pub fn report_removal(&self, by: NodeId) {
         self.0.removed_by.send_if_modified(|known| known.replace(by).is_none());
     }
@@ -211,7 +213,7 @@ impl NodeTable {
     /// Waits until `own`, the number of this node, is known as removed.
     pub async fn wait_for_removal(&self, own: NodeId) {
         let (mut reports, mut members) = (self.0.removed_by.subscribe(), self.0.members.subscribe());
-        // Neither fails: `self` owns the senders.
+        // Neither branch can fail, because `self` owns the senders.
         tokio::select! {
             _ = reports.wait_for(Option::is_some) => {}
             _ = members.wait_for(|members| members.removed.contains(&own)) => {}

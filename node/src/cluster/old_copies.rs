@@ -1,5 +1,5 @@
-//! Has a Raft group copy its state to this node again after an old copy of its folder was found. Until then
-//! this node neither votes nor confirms entries there, and is not ready.
+//! After an old copy of a group's folder was found, makes the Raft group copy its state to this node again.
+//! Until that is done, this node neither votes nor confirms entries in the group, and is not ready.
 
 use std::time::Instant;
 
@@ -10,7 +10,7 @@ use sterna_storage::raft::{Group, GroupConfig, ReplicaFolder};
 
 use crate::limits;
 
-/// What this node was in the group when the copy was made.
+/// This node's role in the group when the old copy was made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Voter,
@@ -18,7 +18,7 @@ enum Place {
     None,
 }
 
-/// Returns whether an old copy of the group's folder was found, and this node is not a member again.
+/// Returns whether an old copy of the group's folder was found, and this node has not rejoined the group yet.
 pub(super) fn is_replaced(group: &Group) -> bool {
     ReplicaFolder::of(group.config()).old_copy().exists()
 }
@@ -31,8 +31,8 @@ pub(crate) fn obstacle(group: &Group) -> Option<String> {
     })
 }
 
-/// Returns once the leader has taken this node out of the group and in again, and deletes the old copy. Does
-/// nothing if there is none.
+/// Waits until the leader has removed this node from the group and added it again, then deletes the old copy.
+/// Does nothing if there is no old copy.
 pub(super) async fn rejoin(group: &Group) {
     let config = group.config();
     if !is_replaced(group) {
@@ -70,7 +70,8 @@ async fn former_place(config: &GroupConfig) -> Place {
     match quorum_loss::inspect(&old).await {
         Ok(old) if old.voters.is_empty() => Place::None,
         Ok(old) if !old.voters.contains(&config.node) => Place::Learner,
-        // Damage to a useless copy does no harm.
+        // An unreadable old copy is not an error, because its data are not needed. The node then rejoins as a
+        // voter.
         Ok(_) | Err(_) => Place::Voter,
     }
 }

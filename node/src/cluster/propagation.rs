@@ -71,7 +71,7 @@ impl AppliedVersion {
     /// `None` while the directory is not open.
     async fn reaches(&self, version: u64, timeout: Duration) -> Option<u64> {
         let mut versions = self.0.get()?.clone();
-        // The version below shows whether the timeout expired.
+        // The result is ignored: the version that is returned below shows whether the timeout expired.
         let _ = tokio::time::timeout(timeout, versions.wait_for(|at| *at >= version)).await;
         let at = *versions.borrow();
         Some(at)
@@ -93,7 +93,7 @@ impl RpcHandler {
     }
 
     async fn reply(&self, request: &[u8]) -> Bytes {
-        // An empty response is invalid to every caller.
+        // Every caller treats an empty response as invalid.
         let Some(Question(version)) = Question::read(request) else { return Bytes::new() };
         let permit = self.held.try_acquire();
         let timeout = if permit.is_ok() { limits::PROPAGATION_POLL_TIMEOUT } else { Duration::ZERO };

@@ -40,8 +40,9 @@ pub async fn recovery_state(
     Ok(found)
 }
 
-/// Returns the state of the group's folder, or of an old copy that was moved aside if that one has more: the
-/// others may be lost before they have copied their state to this node.
+/// Returns the state of the group's folder, or of an old copy that was moved aside if that copy has the newer
+/// log. The old copy can be newer if the other nodes were lost before they had copied their state to this
+/// node.
 async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::SurvivorState)> {
     let folder = ReplicaFolder::of(&group);
     folder.resume()?;
@@ -87,7 +88,7 @@ async fn keep_alone(
         folder.restore_old_copy()?;
     }
     quorum_loss::force_single_voter(&group, remains).await?;
-    // These data are the cluster's now, however old they are.
+    // From now on this folder holds the cluster's current data, however old it is.
     folder.set_generation(ReplicaFolder::CURRENT)?;
     folder.delete_old_copy()
 }
@@ -104,8 +105,8 @@ pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     Ok(generation::give_up(&bucket, &others).await?)
 }
 
-/// Returns which messages would lack their bodies if this standby used its own copy of them. `None` if it has none, or
-/// uses it already. `remains`: the result of [`recovery_state`].
+/// Returns which messages would lack their bodies if this standby used its own copy of the bodies. Returns
+/// `None` if it has no such copy, or uses it already. `remains` is the result of [`recovery_state`].
 pub async fn missing_bodies(
     config: &Config,
     remains: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -128,13 +129,14 @@ fn has_own_bodies(config: &Config) -> bool {
     config.standby.bodies.is_some() && !config.standby.is_promoted
 }
 
-/// Makes this standby's own copy of the bodies their storage, from the next start on. Returns `false` if it has none.
+/// Makes this standby's own copy of the bodies the body store, from the next start on. Returns `false` if it
+/// has no such copy.
 pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
     if !has_own_bodies(config) {
         return Ok(config.standby.is_promoted);
     }
     folder_of_node(config)?.0.mark_promoted().context("saving where the bodies are")?;
-    // Of use only to a standby.
+    // Only a standby needs the records of copied bodies.
     if let Err(error) = std::fs::remove_dir_all(records_folder(&config.server.data)) {
         tracing::debug!(%error, "cannot delete the records of copied bodies");
     }
@@ -152,8 +154,9 @@ pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
 }
 
-/// Returns whether a server has this port. It may refuse the TLS handshake, as with an expired certificate, or not
-/// answer while it is paused. A proxy without a server behind it closes the connection.
+/// Returns whether a server is running at `address`. A server that refuses the TLS handshake, for example
+/// with an expired certificate, counts as running, and so does a paused server that does not answer. A closed
+/// connection does not count, because that is what a proxy without a server behind it does.
 async fn is_running(address: &NodeAddress, client: ClientConfig) -> bool {
     let connected = timeout(limits::CONNECT_TIMEOUT, connect_any(address)).await;
     let Ok(Ok(socket)) = connected else { return false };

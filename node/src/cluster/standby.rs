@@ -1,5 +1,5 @@
-//! The copies that a standby keeps, so that its region can take over: of all metadata (`docs/decisions/0020`), and of the
-//! message bodies in a bucket of its own (`docs/decisions/0021`).
+//! The copies that a standby keeps so that its region can take over: a copy of all metadata
+//! (`docs/decisions/0020`), and a copy of the message bodies in a bucket of its own (`docs/decisions/0021`).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,14 +21,15 @@ use crate::config::Config;
 use crate::limits;
 use crate::server::body_storage;
 
-/// This node as a standby: a learner of the group `mail`, as each backup node is of `config`.
+/// This node as a standby. It is a learner of the group `mail`, just as every backup node is a learner of the
+/// group `config`.
 pub struct Standby {
     node: NodeId,
     mail: Arc<Group>,
     database: Database,
     /// Lag at the last comparison with the primary region, and when that was.
     compared: Mutex<Option<(Duration, Instant)>>,
-    /// If `standby.bodies` is set.
+    /// Present if `standby.bodies` is set.
     bodies: Option<RunningCopy>,
     /// The bucket or folder that this node would use after a promotion.
     bucket: Bucket,
@@ -44,14 +45,16 @@ pub struct Drill {
     pub promotion: Duration,
 }
 
-/// The copy of the bodies in a bucket of this region. It runs as long as the node, also without the primary region.
+/// The copy of the bodies in a bucket of this region. Its task runs as long as the node does, even while the
+/// primary region is unavailable.
 struct RunningCopy {
     copy: Arc<BodyCopy>,
     records: Database,
     task: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// Returns the owner that the marker of this node's own bucket names; `None` if the node is in no region.
+/// Returns the owner id for the ownership marker of this standby's own bucket; `None` if the node is in no
+/// region.
 pub(crate) fn own_bucket_owner(config: &Config, identity: Identity) -> Option<[u8; 16]> {
     config.cluster.region.as_ref().map(|region| copy_owner(identity.cluster.0, &region.to_string()))
 }
@@ -84,8 +87,9 @@ impl Standby {
         Ok(Self { node: identity.node, mail, database, compared, bodies, bucket, opened_in })
     }
 
-    /// Returns how long ago the copy of the metadata was complete: some seconds, and more while the primary region does
-    /// not answer. `None` before the first comparison with it.
+    /// Returns how long ago the copy of the metadata was last complete. That is normally some seconds, and
+    /// grows while the primary region does not answer. Returns `None` before the first comparison with the
+    /// primary region.
     pub fn copy_age(&self) -> Option<Duration> {
         self.compared.lock().map(|(lag, at)| lag + at.elapsed())
     }
@@ -138,7 +142,7 @@ impl Standby {
         let task = task.lock().take();
         if let Some(task) = task {
             task.abort();
-            // It was cancelled.
+            // The task was cancelled, so its result does not matter.
             let _ = task.await;
         }
         records.close().await;
@@ -146,7 +150,7 @@ impl Standby {
 }
 
 impl RunningCopy {
-    /// Copies from the first bucket to the second. `metadata`: the group `mail` and its database.
+    /// Starts to copy bodies from `source` to `target`. `metadata` is the group `mail` and its database.
     async fn start(
         config: &Config,
         owner: [u8; 16],

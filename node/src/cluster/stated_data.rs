@@ -1,5 +1,6 @@
 //! What nodes state about their data in the handshake: its generation, and the incarnation of each group's
-//! folder. While the bucket is unavailable, others remember for a node how current its data were.
+//! folder. While the bucket is unavailable, a node learns its last generation from the other nodes, which
+//! remember it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,9 +14,9 @@ use sterna_storage::raft::NodeId;
 pub(in crate::cluster) struct DataStatement {
     /// Generation of the sender's data.
     generation: Option<u64>,
-    /// The highest generation that it has heard of the receiver.
+    /// The highest generation of the receiver's data that the sender has seen.
     remembered: Option<u64>,
-    /// Incarnations of its folders by group.
+    /// Incarnation of each of the sender's folders, by group name.
     incarnations: BTreeMap<String, u64>,
 }
 
@@ -42,14 +43,14 @@ impl StatedData {
         self.0.lock().own.incarnations.insert(group.to_owned(), incarnation);
     }
 
-    /// Returns this node's statement for another one.
+    /// Returns the statement that this node sends to `node`.
     pub(in crate::cluster) fn statement_to(&self, node: NodeId) -> DataStatement {
         let state = self.0.lock();
         let remembered = state.others.get(&node).and_then(|known| known.generation);
         DataStatement { remembered, ..state.own.clone() }
     }
 
-    /// Takes the statement of another node.
+    /// Records the statement of another node.
     pub(in crate::cluster) fn heard(&self, from: NodeId, mut statement: DataStatement) {
         let mut state = self.0.lock();
         state.remembered = state.remembered.max(statement.remembered);
@@ -80,7 +81,7 @@ mod tests {
         one.set_incarnation("mail", 70);
         other.heard(NodeId(1), one.statement_to(NodeId(2)));
         assert_eq!(other.incarnation(NodeId(1), "mail"), Some(70));
-        // The first node starts again with an old copy, before it has compared that.
+        // The first node restarts with an old copy, and does not know its generation yet.
         let restarted = StatedData::default();
         other.heard(NodeId(1), restarted.statement_to(NodeId(2)));
         restarted.heard(NodeId(2), other.statement_to(NodeId(1)));

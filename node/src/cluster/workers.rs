@@ -71,7 +71,7 @@ impl ClusterNode {
         Ok(())
     }
 
-    /// Keeps the voters of the groups as `cluster.voters` names them.
+    /// Keeps the voters of the groups in line with `cluster.voters`.
     async fn keep_voters(&self) {
         let voters = Voters {
             listed: self.voters.clone(),
@@ -87,8 +87,8 @@ impl ClusterNode {
         }
     }
 
-    /// Updates the seed nodes of the groups. A node that is no member of a group sends its requests to any of
-    /// them.
+    /// Updates the seed nodes of the groups. A node that is not a member of a group sends its requests to any
+    /// seed node.
     async fn watch_peers(&self, mut changes: watch::Receiver<Arc<NodeList>>) {
         loop {
             self.point_groups_at_peers();
@@ -98,7 +98,8 @@ impl ClusterNode {
         }
     }
 
-    /// Keeps the readiness informed: whether the node was removed, its groups can be read, and its disk works.
+    /// Updates the node's readiness: whether the node was removed, whether its groups can be read, and
+    /// whether its disk works.
     async fn watch_groups(&self) {
         loop {
             let mut health = ClusterHealth {
@@ -112,7 +113,7 @@ impl ClusterNode {
                     if group.name() == CONFIG_GROUP {
                         self.peers.mark_incomplete();
                     }
-                    // A backup region accepts mail all the same.
+                    // A node in a backup region stays ready, because it accepts mail without a quorum.
                     if !self.is_backup() {
                         health.group_without_quorum.get_or_insert_with(|| group.name().to_owned());
                     }

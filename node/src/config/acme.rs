@@ -8,7 +8,7 @@ use sterna_storage::types::{Address, DomainName};
 
 use super::error::InvalidSetting;
 
-/// Most authorities accept no more names in a certificate.
+/// Maximum number of names in a certificate. Most authorities accept no more than this.
 const NAMES: usize = 100;
 
 /// `[acme]`
@@ -17,7 +17,7 @@ const NAMES: usize = 100;
 pub struct AcmeSection {
     /// Whether the server orders certificates.
     pub enabled: bool,
-    /// Address to which the authority may write.
+    /// Email address at which the authority may contact the operator.
     pub contact: Option<Address>,
     /// Names in the default certificate; empty: the public names of the installation.
     pub names: Vec<CertificateName>,
@@ -25,7 +25,7 @@ pub struct AcmeSection {
     pub challenge: ChallengeKind,
     /// URL of the authority's directory (RFC 8555 §7.1.1).
     pub directory: String,
-    /// PEM file with an additional CA certificate for that URL.
+    /// PEM file with an additional CA certificate for connections to `directory`.
     pub authority: Option<PathBuf>,
     /// Kind of certificate, if the authority offers several.
     pub profile: Option<String>,
@@ -45,7 +45,7 @@ pub struct AcmeSection {
 pub struct AcmeDnsSection {
     /// Primary name server, which accepts updates (RFC 2136).
     pub server: Option<SocketAddr>,
-    /// File with the TSIG key for them.
+    /// File with the TSIG key for these updates.
     pub key_file: Option<PathBuf>,
     /// Time until all name servers of a zone have a new record.
     pub wait_seconds: u64,

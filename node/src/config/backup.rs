@@ -45,11 +45,11 @@ pub struct BackupSection {
     pub octets_per_second: u64,
     /// Latest backups to keep.
     pub keep_last: usize,
-    /// Days of which the last backup is kept.
+    /// Number of days for which the last backup of the day is kept.
     pub keep_daily: usize,
-    /// Weeks of which the last backup is kept.
+    /// Number of weeks for which the last backup of the week is kept.
     pub keep_weekly: usize,
-    /// Months of which the last backup is kept.
+    /// Number of months for which the last backup of the month is kept.
     pub keep_monthly: usize,
 }
 
@@ -104,7 +104,7 @@ impl Default for BackupSection {
     }
 }
 
-/// Names of the settings of a bucket, with those of the same settings for bodies.
+/// Pairs of a bucket setting's name in `[bodies]` and its name in `[backup]`.
 const BUCKET_SETTINGS: [(&str, &str); 8] = [
     ("bodies.bucket", "backup.bucket"),
     ("bodies.prefix", "backup.prefix"),
@@ -136,7 +136,7 @@ impl BackupSection {
         }
     }
 
-    /// Returns the settings of the bucket as those of a bucket for bodies, which has the same ones.
+    /// Returns the bucket's settings as a `[bodies]` section, which has the same bucket settings.
     fn like_bodies(&self) -> BodiesSection {
         let store = match self.store {
             BackupStore::None | BackupStore::Folder => StoreKind::Folder,

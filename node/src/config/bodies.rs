@@ -8,9 +8,10 @@ use sterna_storage::bodies::{BodyStoreConfig, BucketConfig, BucketKind, Credenti
 
 use super::error::InvalidSetting;
 
-/// Deletion delay of bodies that backups of the metadata contain too.
+/// Default deletion delay if a backup of the metadata contains the bodies too.
 const OWN_GRACE_SECONDS: u64 = 60 * 60;
-/// Deletion delay of all others, so that backups of this age can be restored.
+/// Default deletion delay if a backup of the metadata lacks the bodies. Backups up to this age can be
+/// restored.
 pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
 
 /// `[bodies]`
@@ -49,8 +50,8 @@ pub struct BodiesSection {
     pub timeout_seconds: u64,
     /// Maximum number of concurrent requests.
     pub requests: usize,
-    /// While the bucket is unavailable: maximum total octets of bodies above `staging_octets` stored with the
-    /// metadata.
+    /// Limits the bodies above `staging_octets` that are stored with the metadata while the bucket is
+    /// unavailable, in total octets.
     pub away_octets: u64,
     /// Bodies up to this size are committed with the metadata and packed into segments later.
     pub staging_octets: usize,
@@ -124,7 +125,8 @@ impl Default for BodiesSection {
 }
 
 impl BodiesSection {
-    /// Returns the settings for the storage layer. `is_separate`: a backup of the metadata lacks the bodies.
+    /// Returns the settings for the storage layer. `is_separate` means that a backup of the metadata lacks
+    /// the bodies.
     pub(super) fn floor(&self, is_separate: bool) -> BodyStoreConfig {
         let default_grace = if is_separate { SEPARATE_GRACE_SECONDS } else { OWN_GRACE_SECONDS };
         BodyStoreConfig {
@@ -138,7 +140,7 @@ impl BodiesSection {
         }
     }
 
-    /// Returns whether both name the same bucket or folder.
+    /// Returns whether `self` and `other` name the same bucket or folder.
     pub(super) fn is_same_place(&self, other: &Self) -> bool {
         let place = |section: &Self| match section.store {
             StoreKind::Folder => (section.store, section.folder.clone(), None),
@@ -150,7 +152,8 @@ impl BodiesSection {
         place(self) == place(other)
     }
 
-    /// Returns these settings with the place of bodies, and how it is reached, from `other`.
+    /// Returns a copy of these settings in which the bucket or folder, and the settings for connecting to it,
+    /// are taken from `other`.
     pub(super) fn moved_to(&self, other: &Self) -> Self {
         Self {
             away_octets: self.away_octets,

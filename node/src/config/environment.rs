@@ -39,7 +39,8 @@ impl Environment {
     }
 }
 
-/// Kubernetes inserts a pod's address, which may be IPv4 or IPv6, into a text. So the text has brackets.
+/// Removes the brackets around an IPv4 address. Kubernetes inserts a pod's address into a fixed template, and
+/// the template needs brackets because the address may be IPv6.
 fn without_needless_brackets(address: &str) -> String {
     let parts = address.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     match parts {

@@ -124,8 +124,8 @@ fn key_at(table: &DeTable<'_>, span: &Range<usize>) -> Option<String> {
     None
 }
 
-/// Searches the settings of a table, or of an array of tables, in any case: the span of a section covers only its
-/// header.
+/// Searches the settings of a table, or of an array of tables, for `span`. The value's own span is not
+/// checked first, because the span of a section covers only its header.
 fn within_value(value: &Spanned<DeValue<'_>>, span: &Range<usize>) -> Option<String> {
     match value.get_ref() {
         DeValue::Table(table) => key_at(table, span),

@@ -44,8 +44,8 @@ impl Config {
         validate::warnings(self).into_iter().chain(validate::short_host_name(self)).collect()
     }
 
-    /// Opens the port that the authority connects to, unless the configuration names listen addresses for that
-    /// protocol.
+    /// Adds a listen address for the port to which the ACME authority connects, unless the configuration
+    /// already names listen addresses for that protocol.
     fn open_challenge_port(&mut self) {
         let (addresses, port) = match self.acme.challenge {
             ChallengeKind::Http => (&mut self.public.http, 80),

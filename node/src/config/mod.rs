@@ -1,9 +1,10 @@
 //! The configuration: a typed value, fully checked before any port is bound. Each error names its setting and
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
-//! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`, `outbound_route`,
-//! `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (its sections), `load` (reads a
-//! file), `environment` (variables that replace settings), `validate` (ranges, combinations, warnings), `error`.
+//! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
+//! `outbound_route`, `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `sql`,
+//! `oidc`, `opentelemetry`, `audit` and `trace` (the sections of the file), `load` (reads a file),
+//! `environment` (variables that replace settings), `validate` (ranges, combinations, warnings), `error`.
 
 mod acme;
 mod audit;

@@ -100,7 +100,7 @@ pub(super) fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
-/// Returns what is wrong with the tables together.
+/// Returns the errors that arise from the combination of all routes, or from a route and the setting `ipv6`.
 pub(super) fn conflicts(routes: &[RouteSection], ipv6: bool) -> Vec<String> {
     let mut wrong = Vec::new();
     for (index, route) in routes.iter().enumerate() {
@@ -181,8 +181,9 @@ fn relay(table: &RouteTable) -> Result<Option<RelayConfig>, String> {
     }
 }
 
-/// Splits `host`, `host:port`, `[host]`, `[host]:port`, and the same with IP addresses. In Postfix,
-/// square brackets mean that MX records do not count, which is always so here.
+/// Splits `host`, `host:port`, `[host]`, `[host]:port`, and the same with IP addresses. In Postfix, square
+/// brackets disable the MX lookup. Sterna never looks up MX records for a relay host, so the brackets have no
+/// effect.
 fn split_port(text: &str) -> Result<(String, Option<u16>), String> {
     let wrong = || {
         format!(

@@ -11,7 +11,7 @@ use super::error::InvalidSetting;
 pub struct ProxyProtocolSection {
     /// Networks of the load balancers. Connections from there must begin with a PROXY header.
     pub networks: Vec<Network>,
-    /// Listen ports at which that holds; empty: all ports for mail clients and servers.
+    /// Listen ports on which the PROXY header is expected; empty: all ports for mail clients and servers.
     pub ports: Vec<u16>,
 }
 

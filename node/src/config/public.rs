@@ -48,7 +48,8 @@ impl Default for PublicSection {
 }
 
 impl PublicSection {
-    /// Returns what mail programs are told. `public_names` are those of the installation, at least one.
+    /// Returns the settings that are announced to mail programs. `public_names` are the names of the
+    /// installation, and must not be empty.
     pub fn mail_servers(&self, public_names: &[DomainName]) -> MailServers {
         MailServers {
             host_name: self.host_name.as_ref().unwrap_or(&public_names[0]).clone(),

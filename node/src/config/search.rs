@@ -16,9 +16,10 @@ pub struct SearchSection {
 }
 
 impl SearchSection {
-    /// Returns what reads attached documents: this program, in a process for each.
+    /// Returns the converter for attached documents. It starts this program in a new process for each
+    /// document.
     pub fn document_converter(&self) -> Option<DocumentConverter> {
-        // Also the right one after an update has replaced the file.
+        // `/proc/self/exe` is still the running program after an update has replaced its file.
         self.documents.then(|| DocumentConverter::new("/proc/self/exe", &["document-text"]))
     }
 }

@@ -274,7 +274,7 @@ pub struct ClusterSection {
     pub voters: Vec<NodeAddress>,
     /// File with the secret by which nodes recognize each other before they have certificates.
     pub secret_file: Option<PathBuf>,
-    /// Region of this node. In another one than that of the voters it is a backup MX.
+    /// Region of this node. If it differs from the region of the voters, the node is a backup MX.
     pub region: Option<RegionName>,
     /// Whether this node of a backup region keeps a copy of all metadata, so that its region can take over.
     pub standby: bool,
@@ -394,7 +394,7 @@ pub struct OutboundSection {
     pub connections_per_destination: usize,
     /// Relay hosts, source addresses and TLS for some domains, or all.
     pub route: Vec<RouteSection>,
-    /// What replies of receivers ask for.
+    /// Rules for how to react to the replies of receiving servers.
     pub reply: Vec<ReplyRule>,
 }
 

@@ -111,8 +111,9 @@ impl Config {
         if names.is_empty() { vec![self.host_name()] } else { names.clone() }
     }
 
-    /// Returns the services that mail programs can use, with the names of RFC 6186 and RFC 8314 §5.1, and their ports.
-    /// A load balancer may listen on the usual one.
+    /// Returns the services that mail programs can use, with the names of RFC 6186 and RFC 8314 §5.1, and
+    /// their ports. These are the standard or configured public ports, because a load balancer may map them
+    /// to other listen ports.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
         let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
         let services = [
@@ -132,7 +133,8 @@ impl Config {
         self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)
     }
 
-    /// Uses a standby's own copy of the bodies as their storage, since its region has become the primary one.
+    /// Uses a standby's own copy of the bodies as the body store, after its region has become the primary
+    /// region.
     pub fn use_own_bodies(&mut self) {
         if let Some(own) = &self.standby.bodies {
             let own = self.bodies.moved_to(own);
@@ -146,7 +148,7 @@ impl Config {
         self.bodies.floor(self.has_separate_bodies())
     }
 
-    /// Returns the settings that name a file with a secret, with its path.
+    /// Returns the name and value of each setting that names a file with a secret.
     pub fn secret_files(&self) -> Vec<(&'static str, PathBuf)> {
         let fixed = [
             ("cluster.secret_file", &self.cluster.secret_file),

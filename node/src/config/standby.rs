@@ -15,10 +15,11 @@ pub struct StandbySection {
     pub bodies: Option<BodiesSection>,
     /// Limit for copying; 0: none.
     pub octets_per_second: u64,
-    /// Whether this node's region has become the primary one, so that the copy is the storage of bodies.
+    /// Whether this node's region has become the primary region, so that the copy is now the body store.
     #[serde(skip)]
     pub is_promoted: bool,
-    /// The section `[bodies]` then: the bucket of the former primary region.
+    /// After a promotion, the original section `[bodies]`, which names the bucket of the former primary
+    /// region.
     #[serde(skip)]
     pub former_bodies: Option<BodiesSection>,
 }
@@ -30,7 +31,7 @@ impl Default for StandbySection {
 }
 
 impl StandbySection {
-    /// Checks combinations of settings. `shared`: the section `[bodies]`.
+    /// Checks combinations of settings. `shared` is the section `[bodies]`.
     pub(super) fn wrong(&self, shared: &BodiesSection) -> Option<InvalidSetting> {
         let own = self.bodies.as_ref()?;
         let wrong = |problem: String| Some(("standby.bodies", problem));
@@ -49,7 +50,7 @@ impl StandbySection {
         self.bodies.iter_mut().flat_map(BodiesSection::paths)
     }
 
-    /// Returns the file with the credentials of the own bucket.
+    /// Returns the file with the credentials for the standby's own bucket.
     pub(super) fn credentials_file(&self) -> Option<&Path> {
         self.bodies.as_ref()?.credentials_file.as_deref()
     }

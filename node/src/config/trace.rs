@@ -23,7 +23,7 @@ impl Default for TraceSection {
 }
 
 impl TraceSection {
-    /// Returns a recorder of steps; one that does nothing if none are kept.
+    /// Returns a recorder of steps. The recorder does nothing if no steps are kept.
     pub fn recorder(&self) -> Trace {
         if self.days > 0 { Trace::new() } else { Trace::default() }
     }

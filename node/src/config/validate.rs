@@ -31,8 +31,8 @@ pub(super) fn check(config: &Config) -> Vec<InvalidSetting> {
 const IMAP_SILENCE_SECONDS: u64 = 30 * 60;
 const POP3_SILENCE_SECONDS: u64 = 10 * 60;
 
-/// Each commit waits for a majority of the voters, and more of them tolerate no more failures than operators
-/// plan for.
+/// Maximum number of voters. Each commit waits for a majority of them, and further voters would only tolerate
+/// more failures than operators plan for.
 const MOST_VOTERS: usize = 7;
 
 const KIB: u64 = 1 << 10;
@@ -56,7 +56,7 @@ fn numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
     filters.chain(pauses).chain(fixed_numbers(config)).collect()
 }
 
-/// Returns the numbers of settings that always exist.
+/// Returns the name, value and allowed range of each numeric setting that is present in every configuration.
 fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
     let (smtp, imap, pop3) = (&config.smtp, &config.imap, &config.pop3);
     let (login, queue, bodies, limits) = (&config.login, &config.queue, &config.bodies, &config.limits);
@@ -184,7 +184,7 @@ fn even_voters(config: &Config) -> Option<String> {
         .then(|| format!("cluster.voters names {count} nodes: {} tolerate as many failures", count - 1))
 }
 
-/// Returns a warning if bodies are deleted that a backup of the last 30 days needs.
+/// Returns a warning if the deletion delay is so short that a backup of the last 30 days could lose bodies.
 fn short_grace(config: &Config) -> Option<String> {
     let given = config.bodies.grace_seconds.filter(|given| *given < SEPARATE_GRACE_SECONDS)?;
     config.has_separate_bodies().then(|| {

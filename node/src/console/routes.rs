@@ -11,7 +11,8 @@ use axum::routing::get;
 
 use super::files::{FILES, INDEX};
 
-/// Scripts, styles and requests only from this server; no frames around the console. QR codes are `data:` URLs.
+/// The Content Security Policy. It allows scripts, styles and requests only from this server, and forbids
+/// embedding the console in a frame. Images may be `data:` URLs, for QR codes.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
                       connect-src 'self'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'";
 
@@ -27,7 +28,8 @@ where
     })
 }
 
-/// Returns a file, or `304` if the browser has it: it asks each time, so that an upgrade shows at once.
+/// Returns a file, or `304` if the browser has cached it. The browser revalidates on each use, so that an
+/// upgrade takes effect at once.
 fn answer(headers: &HeaderMap, media_type: &'static str, content: &'static [u8]) -> Response {
     let tag = format!("\"{}\"", &blake3::hash(content).to_hex()[..20]);
     let is_known = headers.get(IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());

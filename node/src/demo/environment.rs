@@ -70,7 +70,7 @@ impl Folder {
             None => std::env::temp_dir().join(format!("sterna-demo-{}", std::process::id())),
         };
         if is_temporary {
-            // It must be new, because any user can write to the temporary folder.
+            // The folder must not exist yet, because any user can write to the temporary folder.
             fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         } else {
             fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;

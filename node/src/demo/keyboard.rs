@@ -34,8 +34,8 @@ impl Keys {
         Self { pressed, before }
     }
 
-    /// Waits for a key. Returns true for another kill (`k`) and false for the end (Ctrl-C); other keys are
-    /// ignored. Waits forever once the input has ended.
+    /// Waits for a key. Returns true for `k`, which kills another server, and false for Ctrl-C, which ends
+    /// the demo. Other keys are ignored. Waits forever once the input has ended.
     pub(super) async fn want_another(&mut self) -> bool {
         loop {
             match self.pressed.recv().await {

@@ -10,10 +10,10 @@ use super::environment::Person;
 use super::mail;
 use super::terminal::{Screen, duration};
 
-/// Environment variable with the password, which arguments would show to all users.
+/// Environment variable with the password. An argument would be visible to all local users.
 const PASSWORD: &str = "STERNA_PROBE_PASSWORD";
 
-/// Interval between two looks into INBOX.
+/// Interval between two checks of INBOX.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Arguments of `sterna probe`.

@@ -47,7 +47,8 @@ impl Orders {
         findings
     }
 
-    /// Only the records of the nearest name that has any count (RFC 8659 §3).
+    /// Checks one name. Goes up the DNS tree from that name, and uses the first set of CAA records that it
+    /// finds (RFC 8659 §3).
     async fn check_name(&self, resolver: &Resolver, name: &str) -> Finding {
         let check = format!("CAA for {name}");
         let mut owner = name.trim_start_matches("*.");
@@ -133,7 +134,8 @@ mod tests {
         use State::{Ok, Optional, Problem};
         let known = Orders { names: Vec::new(), issuers: &["ca.example"], method: "dns-01" };
         let other = Orders { issuers: &[], ..known.clone() };
-        // A tag with `!` is critical. The states are for a host, a wildcard, and an authority of unknown name.
+        // A tag with `!` is critical. The three expected states are for a host, for a wildcard, and for an
+        // authority with an unknown CAA name.
         for (published, expected) in [
             (&["iodef mailto:a@a.example", "new x"][..], [Ok, Ok, Ok]),
             (&["issue other.example", "!issue  CA.example ; a=b"], [Ok, Ok, Optional]),

@@ -49,7 +49,7 @@ pub struct CheckSettings {
 }
 
 impl CheckSettings {
-    /// Takes them from the configuration.
+    /// Takes the settings from the configuration.
     pub fn of(config: &Config) -> Self {
         Self {
             dns: config.dns.dns_config(&config.outbound),
@@ -78,7 +78,7 @@ pub struct Checker {
 }
 
 impl Checker {
-    /// Creates it. Sends no queries.
+    /// Creates the checker, without sending any queries.
     pub fn new(settings: &CheckSettings) -> Result<Self, DnsError> {
         Ok(Self { resolver: Resolver::new(&settings.dns)?, settings: settings.clone() })
     }
@@ -105,7 +105,8 @@ impl Checker {
         findings
     }
 
-    /// Looks at mail hosts as other mail servers and mail programs do. The first one is of the primary region.
+    /// Looks at mail hosts as other mail servers and mail programs do. The first host belongs to the primary
+    /// region.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let Some(first) = hosts.first() else { return Vec::new() };
@@ -131,7 +132,7 @@ impl Checker {
         let checks = join_all(hosts.iter().map(|host| self.host(host, tls.as_ref().ok())));
         let (mut findings, ports) = tokio::join!(checks, Box::pin(ports));
         match hosts.iter().position(|host| host == client_host) {
-            // A mail host has the finding about its addresses already.
+            // The client host is also a mail host, so it already has a finding about its addresses.
             Some(position) => findings[position].extend(ports.into_iter().filter(|one| one.check != ADDRESS)),
             None => findings.push(ports),
         }
@@ -149,7 +150,8 @@ impl Checker {
         [findings, listings].concat()
     }
 
-    /// Checks a domain that needs the records `wanted`. `relay_to` is the server with its mailboxes; `None`: they are here.
+    /// Checks a domain that needs the records `wanted`. `relay_to` is the server that has the domain's
+    /// mailboxes, or `None` if this installation has them.
     pub async fn domain(
         &self,
         name: &str,

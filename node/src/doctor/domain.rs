@@ -11,8 +11,8 @@ use super::lookup::{addresses, mail_hosts, unknown};
 use super::relay::check_relay;
 use crate::http::types::{DnsRecord, RelayTarget};
 
-/// Checks the zone of `domain`. `wanted` are the records that it needs. `relay_to` is the server with its mailboxes;
-/// `None`: they are here.
+/// Checks the zone of `domain`. `wanted` are the records that it needs. `relay_to` is the server that has the
+/// domain's mailboxes, or `None` if this installation has them.
 pub(super) async fn check_domain(
     resolver: &Resolver,
     domain: &str,
@@ -32,7 +32,7 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
     let (mail, senders, texts, others) = tokio::join!(
         check_exchanges(resolver, domain, &hosts),
         join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
-            // Reports are sent in the name of the host itself.
+            // The SPF record of a host name is for delivery reports, which only that host sends.
             let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
             check_senders(resolver, record, senders)
         })),
@@ -89,12 +89,14 @@ fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding 
     }
 }
 
-/// An address that no SPF record allows (RFC 5737), so that all its terms are evaluated.
+/// An address that is reserved for documentation (RFC 5737). No SPF record allows it, so checking it
+/// evaluates all terms of a record.
 const FOREIGN_SENDER: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 0);
 
 const INVALID_SPF: &str = "the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)";
 
-/// Checks by SPF whether the mail hosts may send mail of the domain, whatever the record looks like.
+/// Evaluates the domain's SPF record to check that the mail hosts may send the domain's mail. The record need
+/// not equal the wanted one.
 async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]) -> Finding {
     let domain = wanted.name.as_str();
     let cure = publish(wanted);
@@ -224,12 +226,12 @@ fn p_tag(text: &[u8]) -> Option<String> {
     Some(value.split_ascii_whitespace().collect())
 }
 
-/// Checks a record that helps mail programs to find their settings. Only where it leads counts, so that a name may also
-/// have addresses of its own.
+/// Checks a record that helps mail programs to find their settings. Only the destination is compared, so a
+/// name may have address records instead of the wanted CNAME.
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');
-    // Where the record leads, and whether that is the target.
+    // Whether the record leads to the target, and the hosts or addresses to which it leads.
     let found = match wanted.kind == "SRV" {
         true => resolver
             .service_hosts(&wanted.name)

@@ -75,7 +75,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Creates one without a cure. Its value is its text.
+    /// Creates a finding without a cure. Its id is derived from its text.
     pub fn new(subject: &str, check: &str, state: State, text: impl Into<String>) -> Self {
         let (subject, check, text) = (subject.to_owned(), check.to_owned(), text.into());
         let value = text.clone();
@@ -88,8 +88,9 @@ impl Finding {
         Self { cure: cure.into(), ..self }
     }
 
-    /// Derives the id from these values, in any order: for texts that lack what was found, or that change while the cause
-    /// does not. All unknown results of a check are equal.
+    /// Derives the id from `values`, regardless of their order. Use this if the text does not contain what
+    /// was found, or if the text changes while the cause stays the same. In the state `Unknown` the values
+    /// are ignored, so all unknown results of a check have the same id.
     pub(super) fn with_values<V: AsRef<[u8]>>(self, values: impl IntoIterator<Item = V>) -> Self {
         let values: Vec<V> = values.into_iter().filter(|_| self.state != State::Unknown).collect();
         let mut parts: Vec<&[u8]> = values.iter().map(AsRef::as_ref).collect();
@@ -99,7 +100,8 @@ impl Finding {
         Self { id, ..self }
     }
 
-    /// Derives the id from an error without its digits: that about an expired certificate contains the current time.
+    /// Derives the id from the text of an error, without its digits. The digits are removed because the error
+    /// about an expired certificate contains the current time.
     pub(super) fn with_error(self, reason: &str) -> Self {
         self.with_values([reason.replace(|one: char| one.is_ascii_digit(), "")])
     }

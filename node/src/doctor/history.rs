@@ -1,4 +1,5 @@
-//! Compares the findings about a subject with those of the run before: which of them last, and which acceptances end.
+//! Compares the findings about a subject with those of the previous run, to decide which findings persist and
+//! which acceptances end.
 
 use sterna_storage::doctor::{Acceptance, StoredFinding};
 
@@ -14,7 +15,7 @@ pub struct Tally {
     pub unknown: u64,
     /// Accepted findings.
     pub accepted: u64,
-    /// Those of `problems` and `unknown` that have lasted long enough for an alert.
+    /// How many of the findings in `problems` and `unknown` have lasted long enough for an alert.
     pub alerts: u64,
 }
 
@@ -30,14 +31,14 @@ impl Tally {
     }
 }
 
-/// Returns what to store, problems first. A check without a result neither confirms nor ends an earlier problem, which
-/// therefore stays.
+/// Returns the findings to store, problems first. If a check has no result, an earlier problem of that check
+/// is kept, because it was neither confirmed nor resolved.
 pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredFinding> {
     let is_problem = |stored: &&StoredFinding| State::named(&stored.state) == State::Problem;
     let follow = |finding: &Finding| {
         let runs =
             earlier.iter().find(|one| one.id == finding.id).map_or(1, |one| one.runs.saturating_add(1));
-        // An alert goes on if its problem only changes.
+        // An alert stays active if the check still finds a problem, even a different one.
         let continues = finding.state == State::Problem
             && earlier.iter().filter(is_problem).any(|one| one.check == finding.check && one.is_confirmed);
         StoredFinding {

@@ -1,5 +1,5 @@
-//! Looks at a mail host as other mail servers do: its addresses, their names, and its port. Also tries to reach one
-//! of another domain.
+//! Looks at a mail host as other mail servers do: its addresses, their names, and its port. Also tries to
+//! reach a mail host of another domain.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -11,7 +11,7 @@ use super::finding::{Finding, SERVER, State};
 use super::lookup::{GREETING_TIMEOUT, addresses, mail_host_addresses, read_greeting, unknown};
 use super::tls_ports::TlsClient;
 
-/// Mail hosts of another domain that are tried.
+/// Maximum number of another domain's mail hosts that are tried.
 const OUTBOUND_HOSTS: usize = 2;
 
 /// Checks a mail host. `port` is 25, except in tests.
@@ -29,7 +29,7 @@ pub(super) async fn check_host(
     for address in found {
         let (name, greeting) =
             tokio::join!(check_name(resolver, host, address), check_greeting(host, (address, port).into()));
-        // Where no mail server greets, one finding is enough.
+        // If no mail server sends a greeting, the TLS check is skipped: it would only repeat that problem.
         let tls = tls.filter(|_| greeting.state != State::Problem);
         findings.extend([name, greeting]);
         if let Some(tls) = tls {
@@ -39,7 +39,8 @@ pub(super) async fn check_host(
     findings
 }
 
-/// Checks that the address has a name which leads back to it. Large receivers refuse mail without one.
+/// Checks that the address has a PTR record that resolves back to the address. Large receivers refuse mail
+/// from addresses without such a record.
 async fn check_name(resolver: &Resolver, host: &str, address: IpAddr) -> Finding {
     let check = format!("name of {address}");
     let cure = format!("ask the provider of the address to set its reverse name (PTR) to {host}");

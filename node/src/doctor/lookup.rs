@@ -9,7 +9,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 use super::finding::{ADDRESS, Finding, State};
 use crate::http::types::DnsRecord;
 
-/// Time for connecting and for the greeting. Other servers wait longer, but none should have to.
+/// Timeout for connecting and for the greeting. Real senders wait longer, but a healthy server answers within
+/// this time.
 pub(super) const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longest greeting line (RFC 5321 §4.5.3.1.5).

@@ -20,7 +20,8 @@ const EXPIRY_NOTICE_SECONDS: i64 = 21 * 24 * 60 * 60;
 /// A disk is reported if less than a tenth is free, and less than this.
 const AMPLE_DISK_OCTETS: u64 = 5_000_000_000;
 
-/// Codes of authenticator apps are valid for 30 seconds.
+/// Largest acceptable offset of the clock. It is small because codes of authenticator apps are valid for 30
+/// seconds.
 const CLOCK_OFFSET_SECONDS: u32 = 10;
 
 const TIME_SERVER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -105,7 +106,7 @@ async fn clock_offset(server: SocketAddr) -> io::Result<i32> {
         return Err(io::Error::other("the answer has no valid time"));
     }
     let theirs = u32::from_be_bytes([packet[40], packet[41], packet[42], packet[43]]);
-    // Both wrap in 2036.
+    // NTP timestamps wrap around in 2036, so the difference is computed modulo 2^32.
     Ok(((Timestamp::now().as_secs() + NTP_EPOCH_SECONDS) as u32).wrapping_sub(theirs).cast_signed())
 }
 

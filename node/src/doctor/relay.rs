@@ -21,7 +21,8 @@ pub(super) async fn check_relay(
     vec![exchanges, server]
 }
 
-/// The server with the mailboxes may have MX records of its own.
+/// Checks that the MX records include the wanted hosts. Further hosts are allowed, because the server with
+/// the mailboxes may be listed too.
 async fn check_exchanges(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> Finding {
     let found = match resolver.mx_hosts(domain).await {
         Ok(found) => found,

@@ -35,9 +35,10 @@ pub(crate) fn describe_metrics() {
 /// When this node runs the checks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Schedule {
-    /// In UTC.
+    /// Hour of the daily run, in UTC.
     pub(super) hour: u8,
-    /// When the process started. A new installation waits for the next such hour.
+    /// When the process started. If no run is stored yet, the first run is at the next scheduled hour after
+    /// this time.
     pub(super) since: Timestamp,
 }
 
@@ -79,7 +80,8 @@ pub(crate) async fn run_daily(doctor: Arc<Doctor>, installation: impl Installati
         let Some(hour) = hour else { return };
         let schedule = Schedule { hour, since: Timestamp::now() };
         loop {
-            // Also at the start, when the ports and the other nodes are not ready yet.
+            // Sleeps before the first run too, because the ports and the other nodes are not ready at the
+            // start.
             tokio::time::sleep(DOCTOR_CHECK_INTERVAL).await;
             match schedule.run_if_due(&doctor, &installation, Timestamp::now()).await {
                 Ok(()) | Err(Error::Overloaded(_)) => {}

@@ -1,4 +1,5 @@
-//! Looks at what the server says of itself: old messages in the queue, nodes and storage that are away.
+//! Checks the state that the server reports: old messages in the queue, and nodes or storage that are
+//! unavailable.
 
 use sterna_storage::cluster::Node;
 use sterna_storage::types::Timestamp;
@@ -6,10 +7,10 @@ use sterna_storage::types::Timestamp;
 use super::finding::{Finding, SERVER, State};
 use crate::http::types::{BodiesView, ClusterView, CountsView};
 
-/// A message that waits longer than this is worth a look.
+/// A message that has been in the queue for longer than this is reported.
 const OLD_MESSAGE_HOURS: i64 = 4;
 
-/// Judges the state of the queue, the body storage and the cluster; a single server has none.
+/// Judges the state of the queue, the body storage and the cluster. `cluster` is `None` on a single server.
 pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&ClusterView>) -> Vec<Finding> {
     let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
     let waiting = |oldest: Timestamp| (Timestamp::now().as_millis() - oldest.as_millis()) / 3_600_000;

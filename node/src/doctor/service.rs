@@ -65,7 +65,7 @@ impl Doctor {
         Ok(self.store.acceptances().await?.into_iter().map(|one| one.id).collect())
     }
 
-    /// Deletes the findings and acceptances of a deleted domain. After a failure the next run does it.
+    /// Deletes the findings and acceptances of a deleted domain. If that fails, the next run deletes them.
     pub async fn forget(&self, name: &DomainName) {
         if let Err(error) = self.store.forget(name.as_str()).await {
             tracing::debug!(domain = %name, %error, "cannot delete the findings of a domain");
@@ -88,8 +88,9 @@ impl Doctor {
         Ok(tally)
     }
 
-    /// Runs all checks, unless the last run is no longer `previous`. `now` is the wall clock; `progress` receives the
-    /// number of domains checked. `Overloaded` while another run lasts.
+    /// Runs all checks. Does nothing if the last stored run differs from `previous`, which means that another
+    /// run has finished in the meantime. `now` is the wall clock; `progress` receives the number of domains
+    /// checked. Fails with `Overloaded` while another run is in progress.
     pub async fn run(
         &self,
         installation: &dyn Installation,
@@ -112,7 +113,7 @@ impl Doctor {
             outcome = work => outcome,
             error = keep(&mut lease) => Err(error),
         };
-        // Otherwise it expires.
+        // An error is ignored, because the lease expires by itself.
         let _ = lease.release().await;
         outcome
     }
@@ -125,7 +126,8 @@ impl Doctor {
     ) -> Result<()> {
         let (checker, started_in_store) = (self.checker()?, self.store.now().await?);
         let accepted = self.store.acceptances().await?;
-        // Checks of domains add to the findings about hosts, so that these are stored last.
+        // The checks of domains can add findings about hosts, so the findings about hosts and the server are
+        // stored last.
         let mut shared: BTreeMap<String, Vec<Finding>> = BTreeMap::new();
         add_by_subject(&mut shared, installation.check_server(&checker).await?);
         let names = installation.domain_names().await?;
@@ -186,7 +188,7 @@ impl Doctor {
     }
 }
 
-/// Adds findings to those of their subjects, equal ones once.
+/// Adds each finding to the list of its subject, and skips duplicates.
 fn add_by_subject(subjects: &mut BTreeMap<String, Vec<Finding>>, found: Vec<Finding>) {
     for finding in found {
         let known = subjects.entry(finding.subject.clone()).or_default();

@@ -87,7 +87,7 @@ async fn one_node_runs_checks_once_a_day() {
         }
         installation.runs.load(Ordering::Relaxed)
     };
-    // The fourth day is missed at 02:00, and the last time is that of a wrong clock.
+    // The run on day 4 is late, because no node asked at 02:00. The last row simulates a wrong clock.
     for (day, minutes, expected) in [
         (0, 601, 0),
         (1, 119, 0),

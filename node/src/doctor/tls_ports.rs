@@ -104,7 +104,7 @@ impl TlsClient {
         )
     }
 
-    /// `outcome` is `None` after a timeout.
+    /// Converts the outcome of a TLS connection into a finding. `outcome` is `None` after a timeout.
     fn judge(
         &self,
         host: &str,

@@ -17,7 +17,7 @@ use crate::tls_policy::announcement;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest page; as long as a policy may be (RFC 8461 §3.3).
+/// Maximum length of a page, which is the maximum length of an MTA-STS policy (RFC 8461 §3.3).
 const PAGE_OCTETS: usize = 64 * 1024;
 
 /// A page below a name of the domain.
@@ -25,7 +25,7 @@ struct Page {
     /// First label of its host.
     label: &'static str,
     path: &'static str,
-    /// Text in a right answer.
+    /// Text that a correct response contains.
     mark: &'static str,
     /// What happens if it cannot be fetched.
     consequence: &'static str,
@@ -70,8 +70,9 @@ impl WebClient<'_> {
         join_all(checks).await.into_iter().flatten().collect()
     }
 
-    /// Connects only to addresses of the installation: the owner of a domain must not direct requests elsewhere. A name
-    /// that does not lead here has its finding from the check of the zone.
+    /// Checks one page. Connects only to addresses of this installation, so that the owner of a domain cannot
+    /// direct the request elsewhere. Returns `None` for a name that does not lead here, because the check of
+    /// the zone reports that.
     async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
         let host = format!("{}.{domain}", page.label);
         let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;

@@ -28,11 +28,11 @@ pub(in crate::http) enum Access {
     Account,
     /// Also administrators of the domain of the group `{address}` in the path, and its owners.
     Group,
-    /// Only the account itself and the admin token, for example because the route shows its mail.
+    /// Only the account itself and the admin token, for example because the route shows the account's mail.
     Own,
     /// Callers without a login.
     Anyone,
-    /// Every account. The handler checks which objects it may see.
+    /// Every account. The handler checks which objects the account may see.
     Everyone,
 }
 

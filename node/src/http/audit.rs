@@ -21,7 +21,7 @@ pub(crate) struct Client {
     pub(crate) eviction: Eviction,
 }
 
-/// Logs an authorized request, and its result. Reading is not logged.
+/// Logs an authorized request, and its result. Requests that only read are not logged.
 pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) -> Response {
     let (method, path) = (request.method().clone(), request.uri().path().to_owned());
     if method == Method::GET {
@@ -46,7 +46,7 @@ fn peer(request: &Request) -> String {
     request.extensions().get::<Client>().map(|client| client.peer.to_string()).unwrap_or_default()
 }
 
-/// Returns what the client calls itself. The command line adds the name of its user.
+/// Returns the client's `User-Agent`. The command line includes the name of its user there.
 pub(super) fn client_name(headers: &HeaderMap) -> String {
     let name = headers.get(header::USER_AGENT).and_then(|name| name.to_str().ok()).unwrap_or_default();
     name.chars().take(CLIENT_OCTETS).collect()

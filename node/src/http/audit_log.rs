@@ -15,7 +15,7 @@ pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
 pub(in crate::http) struct RecordedChange {
     /// Address of the account, or [`TOKEN_ACTOR`].
     pub(in crate::http) actor: String,
-    /// Address of the client, and what it calls itself.
+    /// IP address and `User-Agent` of the client.
     pub(in crate::http) client: (String, String),
     /// Method and path of the route.
     pub(in crate::http) action: String,
@@ -25,11 +25,11 @@ pub(in crate::http) struct RecordedChange {
     pub(in crate::http) objects: Vec<String>,
     /// Old and new value of each field.
     pub(in crate::http) values: BTreeMap<String, (Option<String>, Option<String>)>,
-    /// Whether it has opened the mail of an account to the actor.
+    /// Whether the action has given the actor access to the mail of an account.
     pub(in crate::http) mail_access: bool,
 }
 
-/// Stores the record. If that fails, the log has it.
+/// Stores the record. If that fails, logs the change as an error instead.
 pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
         change;

@@ -47,13 +47,14 @@ pub fn load(path: &Path) -> io::Result<Secret<String>> {
     }
 }
 
-/// Compares two tokens. The time reveals only whether their lengths are equal.
+/// Compares two tokens in constant time. The timing reveals only whether their lengths are equal.
 pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     constant_time::verify_slices_are_equal(a, b).is_ok()
 }
 
 /// Returns the HMAC of a nonce under the token, which reveals nothing of the token. The command line checks
-/// it before it sends the token: while no server runs, any local user can listen on its port.
+/// this proof before it sends the token, because any local user can listen on the server's port while the
+/// server is stopped.
 pub fn proof(token: &Secret<String>, nonce: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, token.expose().as_bytes());
     URL_SAFE_NO_PAD.encode(hmac::sign(&key, format!("sterna admin API {nonce}").as_bytes()))

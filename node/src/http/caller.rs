@@ -32,18 +32,19 @@ pub(in crate::http) struct SignedIn {
 /// How an account has identified itself.
 #[derive(Debug)]
 pub(in crate::http) enum Proof {
-    /// By its password, which has begun a session.
+    /// With its password, which has started a session.
     Password {
         session: WebSession,
-        /// Each request that changes something must carry it.
+        /// Every request that changes something must carry this token.
         csrf_token: String,
     },
-    /// By one of its tokens. That only administers: it has none of the rights of the account's owner.
+    /// With one of its API tokens. A token has only administrative rights, and none of the personal rights of
+    /// the account's owner.
     Token { is_read_only: bool, expires: Timestamp },
 }
 
 impl Caller {
-    /// Returns whether it may administer everything.
+    /// Returns whether the caller may administer everything.
     pub(in crate::http) fn is_server_admin(&self) -> bool {
         match self {
             Self::Token => true,
@@ -51,7 +52,7 @@ impl Caller {
         }
     }
 
-    /// Returns whether it may administer anything besides itself.
+    /// Returns whether the caller may administer anything besides its own account.
     pub(in crate::http) fn is_admin(&self) -> bool {
         match self {
             Self::Token => true,
@@ -59,7 +60,7 @@ impl Caller {
         }
     }
 
-    /// Returns whether it may administer the domain.
+    /// Returns whether the caller may administer the domain.
     pub(in crate::http) fn administers(&self, domain: DomainId) -> bool {
         match self {
             Self::Token => true,
@@ -67,7 +68,7 @@ impl Caller {
         }
     }
 
-    /// Returns whether it has every right of that role.
+    /// Returns whether the caller has every right of `role`.
     pub(in crate::http) fn covers(&self, role: &AdminRole) -> bool {
         match self {
             Self::Token => true,
@@ -91,8 +92,8 @@ impl Caller {
         }
     }
 
-    /// Fails unless the domain, or the domain of this alias, may be administered. An unknown one gives the same
-    /// error as one of others.
+    /// Fails unless the caller may administer the domain `name`, which may be a domain alias. An unknown
+    /// domain gives the same error as a domain that the caller may not administer.
     pub(in crate::http) async fn check_domain(&self, admin: &ApiState, name: &DomainName) -> ApiResult<()> {
         if self.is_server_admin() {
             return Ok(());

@@ -1,6 +1,6 @@
-//! Reads JSON by the rules of JSON Schema, and so as the OpenAPI document describes it. Serde differs in two points: it
-//! takes an array of values in order for a struct, which a new field would give another meaning, and refuses `1.0` as an
-//! integer.
+//! Reads JSON by the rules of JSON Schema, as the OpenAPI document describes it. Serde differs from these
+//! rules in two points. It accepts an array of values in place of a struct, although a new field would change
+//! the meaning of such an array. And it refuses `1.0` as an integer.
 
 use std::fmt;
 
@@ -104,7 +104,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Documented<V> {
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<V::Value, E> {
-        // Those that expect a fraction take integers too.
+        // A whole number is passed on as an integer. Visitors that expect a float accept integers too.
         const ABOVE_U64: f64 = 18_446_744_073_709_551_616.0;
         const BELOW_ZERO: std::ops::Range<f64> = -9_223_372_036_854_775_808.0..0.0;
         match value.fract() == 0.0 {

@@ -15,7 +15,8 @@ pub(super) struct Tagged<T> {
 }
 
 impl<T> Tagged<T> {
-    /// `reply` must show this very `object`, or a client would take an old state for the current one.
+    /// Tags `reply` with the revision of `object`. `reply` must show exactly that revision, or a client would
+    /// mistake an old state for the current one.
     pub(super) fn new(object: &impl Revised, reply: T) -> Self {
         Self { revision: object.revision(), reply }
     }
@@ -27,7 +28,8 @@ impl<T: IntoResponse> IntoResponse for Tagged<T> {
     }
 }
 
-/// The revisions that `If-Match` names; any without the header, or with `*`. Weak and malformed tags match nothing.
+/// The revisions that `If-Match` names. Without the header, or with `*`, every revision matches. Weak and
+/// malformed tags match nothing.
 pub(super) struct IfMatch(pub(super) Precondition);
 
 impl<S: Send + Sync> FromRequestParts<S> for IfMatch {

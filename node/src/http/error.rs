@@ -26,8 +26,8 @@ impl ApiError {
         Self { status, view: ErrorView { kind: kind.to_owned(), message: message.into(), field: None } }
     }
 
-    /// Names the field or parameter that has caused the error, unless it names one already, or the server or a
-    /// precondition is the cause.
+    /// Records the field or parameter that has caused the error. Does nothing if the error already names a
+    /// field, or if the server or a precondition has caused it.
     pub(super) fn in_field(mut self, field: impl Into<String>) -> Self {
         if self.status.is_client_error() && self.status != StatusCode::PRECONDITION_FAILED {
             self.view.field.get_or_insert_with(|| field.into());
@@ -71,7 +71,7 @@ impl ApiError {
     }
 }
 
-/// Names the field that the error of a result is about.
+/// Adds the name of the offending field to the error of a result.
 pub(super) trait InField<T> {
     /// See [`ApiError::in_field`].
     fn in_field(self, field: &str) -> ApiResult<T>;
@@ -134,7 +134,8 @@ fn refused_field<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) ->
     let mut causes = std::iter::successors(Some(rejection), |&cause| cause.source());
     let cause = causes.find_map(|cause| cause.downcast_ref::<serde_path_to_error::Error<E>>())?;
     let path = cause.path().iter().next().map(|_| cause.path().to_string());
-    // For these the path ends at the object, and only the text has the name.
+    // For a missing or duplicate field, the path ends at the enclosing object, and only the error text names
+    // the field.
     let text = cause.inner().to_string();
     let rest = ["missing field `", "duplicate field `"].iter().find_map(|start| text.strip_prefix(start));
     let name = rest.and_then(|rest| rest.split('`').next()).map(str::to_owned);

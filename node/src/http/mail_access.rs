@@ -1,5 +1,5 @@
-//! The right of administrators to make changes that open the mail of other accounts to them, and the mark of its use for
-//! the audit log.
+//! The right of administrators to make changes that give them access to the mail of other accounts. Each use
+//! of the right is marked for the audit log.
 
 use axum::Extension;
 use axum::response::{IntoResponse, Response};
@@ -24,12 +24,12 @@ impl<T: IntoResponse> IntoResponse for Marked<T> {
 }
 
 impl Caller {
-    /// Returns whether it has the right.
+    /// Returns whether the caller has the right.
     pub(super) fn has_mail_access(&self) -> bool {
         self.signed_in().is_none_or(|signed_in| signed_in.role.mail_access)
     }
 
-    /// Fails unless it has the right.
+    /// Fails unless the caller has the right.
     pub(super) fn require_mail_access(&self) -> ApiResult<()> {
         match self.has_mail_access() {
             true => Ok(()),
@@ -37,8 +37,9 @@ impl Caller {
         }
     }
 
-    /// Checks a change of an account. `opening` is the field of the request that would open its mail, if one does. The
-    /// account itself needs no right, but its tokens do.
+    /// Checks whether the caller may make a change to an account. `opening` names the field of the request
+    /// that would give access to the account's mail, if there is one. The account itself does not need the
+    /// right, but its tokens do.
     pub(super) fn access_mail(&self, account: AccountId, opening: Option<&str>) -> ApiResult<MailAccess> {
         let is_own = self.session().and(self.signed_in()).is_some_and(|own| own.account.id == account);
         let Some(field) = opening.filter(|_| !is_own) else { return Ok(MailAccess { is_used: false }) };

@@ -11,7 +11,7 @@ const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Returns the page.
 pub(super) async fn page(State(metrics): State<MetricsExporter>) -> Response {
-    // Reads files of the system.
+    // Rendering reads files of the operating system, so it runs on a blocking thread.
     match tokio::task::spawn_blocking(move || metrics.render()).await {
         Ok(page) => ([(header::CONTENT_TYPE, TEXT_FORMAT)], page).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),

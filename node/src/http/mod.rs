@@ -1,5 +1,5 @@
 //! The HTTP port: the admin API, which the command line uses for everything, and the health checks. The
-//! monitoring port has the latter and the metrics.
+//! monitoring port serves the health checks and the metrics.
 //!
 //! Reading order: `types` (JSON types), `state`, `caller` and `mail_access` (rights of the sender), `session` (logins of
 //! accounts), `auth`, `documented_json`, `extract`, `entity_tag`, `error`, `problem`, `reply` and `progress` (requests and

@@ -22,7 +22,8 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
-/// Objects with values to compare, by their routes. The first one that a route begins with counts.
+/// Routes that show the objects to compare before and after a change. A change uses the first entry that is a
+/// prefix of its own route.
 const VIEWS: [&str; 14] = [
     "/accounts/{address}/personal-aliases",
     "/accounts/{address}/tokens",
@@ -55,7 +56,8 @@ const READS_MAIL: [&str; 3] = [
     "/accounts/{address}/deleted/{mailbox}/messages",
 ];
 
-/// Changes by which the admin token opens mail, besides those that their handlers mark.
+/// Changes by which the admin token gains access to mail, in addition to the changes that their handlers
+/// mark.
 const OPENS_MAIL: [&str; 2] = ["POST /accounts/{address}/app-passwords", "PUT /accounts/{address}/shares"];
 
 /// Fields of requests that are never stored.
@@ -64,7 +66,7 @@ const SECRETS: [&str; 6] = ["code", "password", "password_hash", "temporary_pass
 /// Fields that change by themselves.
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
-/// What the record of a route needs.
+/// The data needed to record the requests of one route.
 #[derive(Clone)]
 pub(super) struct RecordedRoute {
     admin: Arc<ApiState>,
@@ -80,7 +82,8 @@ pub(super) fn is_view(path: &str) -> bool {
 }
 
 impl RecordedRoute {
-    /// `views` has the routes of [`is_view`], without a check of the caller.
+    /// Creates the data for one route. `views` serves the routes that [`is_view`] accepts, without checking
+    /// the caller.
     pub(super) fn new(
         admin: &Arc<ApiState>,
         views: &Router,
@@ -89,8 +92,8 @@ impl RecordedRoute {
         Self { admin: admin.clone(), views: views.clone(), path, summary }
     }
 
-    /// Returns the address or name in the path. For an account that is its own address, also if the path has a domain
-    /// alias: its owner finds the entry by it.
+    /// Returns the address or name in the path. For an account, returns its canonical address even if the
+    /// path uses a domain alias, because the owner searches the audit log by that address.
     async fn named_object(&self, parameters: &RawPathParams) -> Option<String> {
         let (_, named) = parameters.iter().find(|(name, _)| ["address", "name"].contains(name))?;
         if self.path.starts_with("/accounts/")
@@ -170,7 +173,7 @@ pub(super) async fn record(
     response
 }
 
-/// Reads the body of a JSON request, and returns it beside the same request.
+/// Reads the body of a JSON request. Returns an equivalent request and the parsed body.
 async fn buffered(request: Request) -> Result<(Request, Value), ApiError> {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     // Handlers also accept types such as `application/merge-patch+json`.
@@ -195,7 +198,8 @@ fn new_objects(body: &Value, creates_domain: bool) -> Vec<String> {
     all.iter().filter_map(|one| one[field].as_str()).map(str::to_owned).collect()
 }
 
-/// Returns old and new value of each field that differs, and what else the request says. Secrets are left out.
+/// Returns old and new value of each field that differs, and the other fields of the request. Secrets are
+/// left out.
 fn changed_values(
     before: &Map<String, Value>,
     after: &Map<String, Value>,

@@ -48,7 +48,7 @@ fn jmap(admin: &ApiState, entrance: Entrance) -> Router {
     context.map_or_else(Router::new, |context| jmap::routes(context, entrance == Entrance::Public))
 }
 
-/// Returns the API, below `/v1` and the path that it had first.
+/// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
 fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
     let views = routes::table()
         .into_iter()

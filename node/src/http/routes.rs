@@ -21,7 +21,7 @@ use super::state::{ApiState, Entrance, RegionState};
 /// A route of the API.
 pub(super) struct Route<S = Arc<ApiState>> {
     pub(super) method: Method,
-    /// Below `/v1`.
+    /// Path below `/v1`.
     pub(super) path: &'static str,
     /// Callers that it serves.
     pub(super) access: Access,

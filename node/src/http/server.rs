@@ -27,14 +27,14 @@ pub fn handler(
     serve_routes(router(admin), drain)
 }
 
-/// The API of a port that is open before the stores. Clones share it.
+/// The API of a port that opens before the stores do. Clones share its routes.
 #[derive(Clone)]
 pub struct EarlyApi {
     routes: Arc<Mutex<Router>>,
 }
 
 impl EarlyApi {
-    /// Begins with the routes for regions.
+    /// Creates the API with only the routes for regions.
     pub fn new(state: RegionState, token: Secret<String>, health: Readiness) -> Self {
         Self { routes: Arc::new(Mutex::new(region_router(state, token, health))) }
     }

@@ -113,7 +113,8 @@ pub(super) async fn find(
     sign_in(admin, account, Proof::Password { session, csrf_token }).await.map(Some)
 }
 
-/// Returns whether a stored session has neither expired nor ended with a password.
+/// Returns whether a stored session is valid: it has not expired, and the account's password has not changed
+/// since the login.
 pub(in crate::http) fn is_valid(session: &WebSession, account: &Account) -> bool {
     session.expires > Timestamp::now() && session.password_mark == password_mark(account)
 }
@@ -132,7 +133,8 @@ pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proo
     Ok(SignedIn { account, role, needs_second_factor, proof })
 }
 
-/// Returns a hash of the account's password hash: another password ends all sessions.
+/// Returns a hash of the account's password hash. Sessions store it, so that a password change ends all of
+/// them.
 pub(in crate::http) fn password_mark(account: &Account) -> [u8; 16] {
     short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
 }

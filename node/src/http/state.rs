@@ -69,7 +69,7 @@ pub struct ApiState {
     pub public_names: Vec<DomainName>,
     /// Addresses for SPF records, besides those in the MX records.
     pub public_addresses: Vec<Network>,
-    /// Further DNS records of those names.
+    /// Further DNS records for the server's own names.
     pub host_records: HostRecords,
     /// Ports on which this installation accepts mail from other servers.
     pub mx_ports: Vec<u16>,
@@ -77,7 +77,7 @@ pub struct ApiState {
     pub mail_services: Vec<(&'static str, u16)>,
     /// Whether mail programs can request their settings from this server (`public.https`).
     pub has_client_setup: bool,
-    /// These settings.
+    /// The settings that mail programs can request.
     pub client_setup: ClientSetup,
     /// Host name of the server for calendars and contacts, for SRV records.
     pub calendar_host: Option<DomainName>,

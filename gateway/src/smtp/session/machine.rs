@@ -47,19 +47,20 @@ pub(in crate::smtp) enum State {
     Authenticating(Exchange),
     /// Waits for the driver to complete a step.
     AwaitingDriver,
-    /// Waits for memory, then resumes `then`. `first`: no message data has arrived yet, so without memory
-    /// DATA gets 452 and the transaction stays open. Otherwise the rest of the message is read and dropped
-    /// before the 452.
+    /// Waits for memory, then resumes the state `then`. `first` is true if no message data has arrived yet.
+    /// If the memory is refused in that case, DATA gets 452 and the transaction stays open. If it is refused
+    /// later, the rest of the message is read and dropped before the 452.
     AwaitingMemory { then: Box<State>, first: bool },
     /// Receiving message data after DATA.
     Data,
-    /// Receiving a BDAT chunk. With a reply in `skipped`, its octets are dropped and the reply follows them.
+    /// Receiving a BDAT chunk. If `skipped` holds a reply, the chunk's octets are dropped, and that reply is
+    /// sent after the last of them.
     Chunk { left_octets: u64, size_octets: u64, last: bool, skipped: Option<Reply> },
     /// Closing: no more input is processed.
     Closing,
 }
 
-/// Counters of one connection; each has a limit that closes it.
+/// Counters of one connection. The connection is closed when any counter reaches its limit.
 #[derive(Debug, Default)]
 pub(in crate::smtp) struct Counts {
     pub(in crate::smtp) errors: u32,
@@ -67,7 +68,7 @@ pub(in crate::smtp) struct Counts {
     pub(in crate::smtp) refused_recipients: u32,
     /// Recipients rejected with 4xx since the last message.
     pub(in crate::smtp) surplus_recipients: u32,
-    /// Commands since the last message that do not send mail or came too early.
+    /// Number of commands since the last message that did not send mail or that came too early.
     pub(in crate::smtp) idle_commands: u32,
 }
 
@@ -326,7 +327,8 @@ impl<A> Session<A> {
         }
     }
 
-    /// Counts a command that does not send mail. Returns true, and closes the session, at the limit.
+    /// Counts a command that does not send mail. When the count reaches its limit, closes the session and
+    /// returns true.
     pub(in crate::smtp) fn count_junk_command(&mut self) -> bool {
         self.counts.idle_commands += 1;
         if self.counts.idle_commands >= JUNK_COMMANDS {

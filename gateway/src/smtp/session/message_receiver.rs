@@ -21,8 +21,8 @@ pub(crate) struct MessageReceiver {
     pub(crate) refusal: Option<Reply>,
     received_octets: u64,
     last_block: Instant,
-    /// Deadline of a message at the minimum rate. Octets extend it, but never beyond [`MESSAGE_TIMEOUT`] from now: so
-    /// the rate of the last minutes counts.
+    /// Deadline that enforces the minimum transfer rate. Each received octet extends it, but never to more
+    /// than [`MESSAGE_TIMEOUT`] from now, so a fast start cannot make up for a slow rest.
     rate_deadline: Instant,
     limit_octets: usize,
 }
@@ -34,7 +34,7 @@ pub(crate) enum Consumed {
     Octets(usize),
     /// Consumed this many octets; they end the message.
     End(usize),
-    /// Consumed nothing: this many octets must be reserved in total first.
+    /// Consumed nothing. The reservation must first grow to this many octets in total.
     NeedMemory(usize),
 }
 
@@ -52,8 +52,8 @@ impl MessageReceiver {
         }
     }
 
-    /// Returns the memory to reserve before any data arrives: the declared size up to a limit, or the size of
-    /// a small message. More is reserved as data arrives.
+    /// Returns how much memory to reserve before any data arrives: the declared size, up to a limit, or else
+    /// the size of a small message. More is reserved as data arrives.
     pub(crate) fn initial_memory(&self, declared_octets: Option<u64>) -> usize {
         let declared = declared_octets.and_then(|octets| usize::try_from(octets).ok());
         let first =
@@ -65,9 +65,9 @@ impl MessageReceiver {
     pub(crate) fn granted(&mut self, octets: usize) {
         self.granted_octets = octets;
         let length = self.message.len();
-        // Above a threshold the buffer is allocated at its maximum size at once: the system assigns pages
-        // only as they are filled, and the message is never copied again. Systems without overcommit may
-        // refuse; then only `octets` are allocated.
+        // Above a threshold the buffer is allocated at its maximum size at once. The operating system assigns
+        // pages only as they are filled, and the message is never copied again. A system without overcommit
+        // may refuse that allocation; then only `octets` are allocated.
         let whole = self.limit_octets + MESSAGE_MEMORY_SLACK_OCTETS;
         let is_whole = octets > MESSAGE_MEMORY_WHOLE_OCTETS
             && self.message.try_reserve_exact(whole.max(octets) - length).is_ok();
@@ -130,7 +130,7 @@ impl MessageReceiver {
         usize::try_from(max.saturating_sub(self.received_octets)).unwrap_or(usize::MAX)
     }
 
-    /// Returns the error to reply at the end of the message, if any.
+    /// Returns the error reply to send at the end of the message, if there is one.
     pub(crate) fn result(&mut self) -> Result<(), Reply> {
         self.refusal.take().map_or(Ok(()), Err)
     }

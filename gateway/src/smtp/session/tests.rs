@@ -200,14 +200,15 @@ fn recipient_octets_per_transaction_are_limited() {
     assert!((500..1000).contains(&taken), "{taken}");
 }
 
-/// One address can lead to thousands of others.
+/// A single recipient address can expand to thousands of addresses.
 #[test]
 fn octets_of_expanded_recipients_are_limited() {
     let now = Instant::now();
     let mut session = session(Role::Mx, false, now);
     let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]), Vec::new());
     assert!(feed(&mut session, &mut input, &mut output, now));
-    // A single one must be accepted: no other transaction would be smaller.
+    // The first recipient is accepted whatever its size, because the client cannot split it across
+    // transactions.
     for (before, octets, expected) in [
         ("", 1, "250"),
         ("", RECIPIENTS_OCTETS, "452 4.5.3"),

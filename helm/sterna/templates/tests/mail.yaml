@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   {{- $metadata := include "sterna.metadata" (list . "-test" $annotations) | fromYaml }}
-  {{- /* With the selector's labels it would count as a node. */}}
+  {{- /* With all of the selector's labels, this pod would count as a node. */}}
   {{- set $metadata "labels" (omit $metadata.labels "app.kubernetes.io/name") | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never

@@ -153,7 +153,7 @@ impl ApiCommands {
         }
     }
 
-    /// Asks whether to delete the account, if a person can answer.
+    /// Asks whether to delete the account, if the command runs interactively.
     async fn confirm_deletion(&self, address: &Address) -> anyhow::Result<bool> {
         if !io::stdin().is_terminal() {
             return Ok(true);

@@ -50,7 +50,7 @@ impl ApiCommands {
         }
     }
 
-    /// Creates the aliases of a file that do not exist. Reports invalid lines.
+    /// Creates those aliases in a file that do not exist yet. Reports invalid lines.
     async fn import_aliases(&self, file: &Path) -> anyhow::Result<()> {
         let (mut made, mut existed, mut rejected) = (0, 0, RejectedLines::default());
         for AliasLine { number, alias } in aliases::read(open(file)?)? {
@@ -71,8 +71,9 @@ impl ApiCommands {
         rejected.ensure_none()
     }
 
-    /// Creates an alias, and returns whether it is new. Postfix writes an account that forwards as an alias, which also
-    /// leads to itself if the account keeps a copy.
+    /// Creates an alias, and returns whether it is new. In Postfix, an account that forwards its mail is
+    /// written as an alias, and the alias lists its own address if the account keeps a copy. Such an alias is
+    /// imported as the account's forwarding.
     async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<bool> {
         let count = alias.targets.len();
         let own = alias.address.lookup_key();
@@ -96,7 +97,8 @@ impl ApiCommands {
         if targets.is_empty() || is_same {
             return Ok(false);
         }
-        // It may have replaced the alias since an earlier import.
+        // The account may have replaced the alias since an earlier import, and must not stop receiving its
+        // mail.
         if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
             bail!(
                 "{address} is an account in use: `sterna account set` lets it forward its mail without a copy"

@@ -20,7 +20,7 @@ impl ApiCommands {
         match command {
             BodiesCommand::Status => self.bodies_status().await,
             BodiesCommand::Verify { read } => self.verify(read).await,
-            // Runs without the admin API.
+            // This subcommand runs without the admin API, so it never gets here.
             BodiesCommand::Recover { .. } => Ok(()),
         }
     }

@@ -48,7 +48,8 @@ impl ApiCommands {
         Ok(self.output.table(&messages, MESSAGE_COLUMNS)?)
     }
 
-    /// Returns all mailboxes with deleted messages, or those with this name: a deleted one may have a successor.
+    /// Returns the mailboxes that have deleted messages: all of them, or those called `name`. Several can
+    /// have the same name, because the name of a deleted mailbox can be used again.
     async fn with_deleted_mail(
         &self,
         address: &Address,

@@ -24,9 +24,9 @@ use crate::limits::TSIG_KEY_FILE_OCTETS;
 enum Action {
     Add,
     Delete,
-    /// A record that Sterna did not write stays.
+    /// The record stays, because Sterna did not write it.
     Keep,
-    /// A record that the domain needs is not published.
+    /// The domain needs the record, but it will not be published.
     Omit,
 }
 
@@ -90,7 +90,7 @@ impl ApiCommands {
     }
 }
 
-/// Returns the client of the name server on the command line, or else of the one in `[acme.dns]`.
+/// Returns a client for the name server given on the command line, or else for the one in `[acme.dns]`.
 fn updater(config: &Config, given: &PublishArgs) -> anyhow::Result<DnsUpdater> {
     let configured = config.acme.dns.server.zip(config.acme.dns.key_file.as_ref());
     let Some((server, path)) = given.name_server.zip(given.key_file.as_ref()).or(configured) else {

@@ -57,7 +57,8 @@ impl ApiCommands {
         self.say_lines(&findings, true)
     }
 
-    /// Checks these domains, or all, from this machine, with their mail hosts and the server.
+    /// Checks the domains in `names`, or all domains if it is empty, as well as their mail hosts and the
+    /// server. The checks of domains and hosts run on this machine.
     async fn check_now(&self, config: &Config, names: &[DomainName]) -> anyhow::Result<Vec<Finding>> {
         let names = match names.is_empty() {
             true => self.all_domains().await?,
@@ -93,10 +94,10 @@ impl ApiCommands {
         Ok(domains.iter().filter_map(|domain| domain["name"].as_str()).map(str::to_owned).collect())
     }
 
-    /// Asks what the server finds about itself, and looks at the files that its configuration names.
+    /// Fetches the server's findings about itself, and checks the files that its configuration names.
     async fn check_server(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
         let mut findings = Vec::<Finding>::deserialize(self.client.get("/checks?hosts=false").await?)?;
-        // An earlier release checks the hosts in any case.
+        // A server of an earlier release ignores `hosts=false`, so its findings about hosts are dropped here.
         findings.retain(|finding| finding.subject == SERVER);
         let files = file_checks::check(config, Timestamp::now());
         let problem = |text: String| Finding::new(SERVER, "files", State::Problem, text);
@@ -114,7 +115,7 @@ impl ApiCommands {
         Ok(accepted.iter().filter_map(|one| one["id"].as_str()).map(str::to_owned).collect())
     }
 
-    /// Returns the stored findings about these domains, or all.
+    /// Returns the stored findings about the domains in `names`, or all findings if it is empty.
     async fn last_findings(&self, names: &[DomainName]) -> anyhow::Result<Vec<Value>> {
         let mut subjects = self.client.list_all("/checks/last/findings").await?;
         subjects.retain(|one| names.is_empty() || names.iter().any(|name| one["subject"] == name.as_str()));
@@ -140,7 +141,8 @@ impl ApiCommands {
         self.say_lines(&findings, true)
     }
 
-    /// Accepts a finding of the last run, or else one that the checks have now.
+    /// Accepts the finding `id`. Looks for it in the last stored run first, and runs the checks if it is not
+    /// there.
     async fn accept(
         &self,
         config: &Config,
@@ -160,7 +162,7 @@ impl ApiCommands {
         self.changed(&text, &self.client.call(Method::POST, ACCEPTED, Some(&acceptance)).await?)
     }
 
-    /// Prints findings that cannot be accepted, as text. Fails if there are problems.
+    /// Prints findings as text, without the ids by which they could be accepted. Fails if there are problems.
     pub(super) fn say_findings(&self, findings: &[Finding]) -> anyhow::Result<()> {
         self.say_lines(findings, false)
     }

@@ -116,7 +116,7 @@ fn members_of(arguments: MemberArgs) -> anyhow::Result<(Address, Vec<TypedAddres
     Ok((arguments.address, members))
 }
 
-/// Reads an address from each line. A wrong one ends the command before anything changes.
+/// Reads one address from each line. An invalid address fails the command before anything changes.
 fn read_members(file: &Path) -> anyhow::Result<Vec<TypedAddress>> {
     let mut text = String::new();
     open(file)?.read_to_string(&mut text)?;

@@ -53,7 +53,7 @@ impl ImportBatch {
 impl ApiCommands {
     /// Imports a file (`-`: standard input) to its end. Reports invalid lines and creates the other accounts.
     pub(in crate::cli) async fn import(&self, file: &Path, domain: Option<DomainName>) -> anyhow::Result<()> {
-        // Hashes the passwords of files that have no hashes.
+        // Hashes the passwords that the file contains in plain text.
         let passwords = PasswordPool::new(HashCost::default(), 1)?;
         let (mut part, mut sum) = (ImportBatch::default(), ImportTotals::default());
         let file = accounts::read(open(file)?, domain)?;

@@ -24,7 +24,7 @@ struct Results<'a> {
 }
 
 impl ApiCommands {
-    /// An account that fails does not stop the others.
+    /// Imports a backup of hMailServer. If one account fails, the others are still imported.
     pub(super) async fn import_hmailserver(&self, arguments: HmailserverArgs) -> anyhow::Result<()> {
         let HmailserverArgs { file, data, domain: only, public_folders, dry_run } = arguments;
         let (backup, domains) = read(&file, &only).with_context(|| format!("reading {}", file.display()))?;
@@ -63,7 +63,7 @@ impl ApiCommands {
 }
 
 impl Results<'_> {
-    /// Copies the mail of an account. A dry run does nothing, and has no totals.
+    /// Copies the mail of an account. A dry run copies nothing and returns `None`.
     async fn copy<'f>(
         &self,
         address: &str,
@@ -130,7 +130,8 @@ impl Results<'_> {
     }
 }
 
-/// Reads the backup with only these domains, or with all if none is named. Returns the names of all domains too.
+/// Reads the backup and keeps the domains in `only`, or all domains if `only` is empty. Also returns the
+/// names of all domains in the backup.
 fn read(file: &Path, only: &[DomainName]) -> anyhow::Result<(Backup, Vec<DomainName>)> {
     let mut backup = hmailserver::read(BufReader::new(Utf8Reader::new(File::open(file)?)?))?;
     let all: Vec<DomainName> = backup.domains.iter().filter_map(|domain| domain.name.parse().ok()).collect();

@@ -1,4 +1,4 @@
-//! Makes the public folders of hMailServer folders of one shared mailbox, with their rights.
+//! Imports the public folders of hMailServer, with their rights, as folders of one shared mailbox.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -19,8 +19,9 @@ use crate::mail_sources::hmailserver::backup::Backup;
 use crate::mail_sources::hmailserver::{Entries, public_rights, source_folders};
 
 impl ApiCommands {
-    /// Creates the shared mailbox, and sets the rights. That precedes the mail: a folder without its own rights has those of
-    /// its superior. `domains`: all of the backup. Returns what the administrator must look into.
+    /// Creates the shared mailbox and sets the rights of its folders. This runs before the mail is copied,
+    /// because a folder without rights of its own inherits those of its parent. `domains` lists all domains
+    /// in the backup. Returns warnings for the administrator.
     pub(super) async fn share_public_folders(
         &self,
         backup: &Backup,
@@ -41,7 +42,7 @@ impl ApiCommands {
         }
         let names = mailbox_names(&source_folders(&backup.public_folders), &[]);
         let (mut lists, mut warnings) = (HashMap::<&[String], Entries>::new(), Vec::new());
-        // Superiors come first.
+        // Parent folders come before their children.
         for (folder, name) in
             backup.public_folders.iter().zip(names).filter(|(one, _)| !one.permissions.is_empty())
         {
@@ -75,7 +76,8 @@ impl ApiCommands {
         }
     }
 
-    /// Returns the addresses of the accounts in those of these domains that exist here, in lower case.
+    /// Returns the addresses of the personal accounts in `domains`, in lower case. Skips domains that do not
+    /// exist here.
     async fn addresses_in(&self, domains: &[DomainName]) -> anyhow::Result<BTreeSet<String>> {
         let mut addresses = BTreeSet::new();
         for domain in domains {
@@ -92,8 +94,9 @@ impl ApiCommands {
     }
 }
 
-/// Returns the entries to set, in their order. The first change of a folder copies the list of its superior, so what the
-/// import has put there is removed. Other entries stay: they were made here.
+/// Returns the access control entries to set on a folder, in order. The first change of a folder copies the
+/// list of its parent, so entries that the import has set on the parent are removed again unless they are
+/// wanted. Other entries stay, because they were made on this server.
 fn changes(
     stored: Option<&Entries>,
     inherited: Option<&Entries>,
@@ -110,7 +113,7 @@ fn changes(
         .map(|(key, _)| (key.clone(), Rights::NONE))
         .chain(new.map(|(key, rights)| (key.clone(), *rights)))
         .collect();
-    // What takes rights away comes first.
+    // Changes that take rights away come first.
     changes.sort_by_key(|((_, is_negative), rights)| *is_negative == rights.is_empty());
     changes
 }

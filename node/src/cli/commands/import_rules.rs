@@ -16,7 +16,7 @@ use crate::mail_sources::source::SourceFolder;
 
 const SCRIPT: &str = "hMailServer";
 
-/// Returns the script below a line with its checksum.
+/// Returns the script, preceded by a comment line with its checksum.
 fn with_checksum(script: &str) -> String {
     let checksum = blake3::hash(script.as_bytes()).to_hex();
     format!(
@@ -25,13 +25,13 @@ fn with_checksum(script: &str) -> String {
     )
 }
 
-/// Returns whether a stored script is as an import wrote it.
+/// Returns whether a stored script is unchanged since an import wrote it.
 fn is_unedited(text: &str) -> bool {
     text.split_once("\r\n").is_some_and(|(_, script)| with_checksum(script) == text)
 }
 
 impl ApiCommands {
-    /// Imports the rules. Returns what the administrator must look into.
+    /// Imports the rules. Returns warnings for the administrator.
     pub(super) async fn import_rules(
         &self,
         account: &Account,
@@ -73,7 +73,8 @@ impl ApiCommands {
         Ok(warnings)
     }
 
-    /// Stores the script, and activates it if it is new. Returns a warning if it does not filter the account's mail.
+    /// Stores the script, and activates it if it is new. Returns a warning if the imported rules do not
+    /// filter the account's mail.
     async fn store_rules(
         &self,
         path: &str,
@@ -91,7 +92,8 @@ impl ApiCommands {
         let put = async |text: &str| {
             self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
         };
-        // The script is empty until it is active. So the next run distinguishes an interrupted import from a deactivated script.
+        // A new script is first stored empty, then activated, then filled. That lets the next run distinguish
+        // an interrupted import from a script that the user has deactivated.
         let empty = with_checksum("");
         match stored.as_deref().filter(|stored| *stored != empty) {
             Some(stored) if stored == text => return Ok(None),

@@ -78,7 +78,8 @@ fn print_result(output: &Output, outcome: &str, words: &str) -> anyhow::Result<(
     if output.json { output.value(&json!({ "outcome": outcome })).context("writing") } else { Ok(()) }
 }
 
-/// Combines the sums of both installations into table rows. Both contain the same subspaces.
+/// Combines the checksums of the old and the new installation into table rows. Both lists contain the same
+/// subspaces.
 fn rows(old: &[SubspaceChecksum], new: &[SubspaceChecksum]) -> Vec<Value> {
     let row = |(old, new): (&SubspaceChecksum, &SubspaceChecksum)| {
         let hash: String = old.hash[..8].iter().map(|octet| format!("{octet:02x}")).collect();
@@ -118,8 +119,8 @@ impl View {
     }
 }
 
-/// Returns the completed amount with the total, and the text beside the bar. `seconds` is the age of the
-/// stage.
+/// Returns the completed amount with the total, and the text beside the bar. `seconds` is the time since the
+/// stage began.
 fn words(sight: MigrationProgress, seconds: f64) -> (Option<(u64, u64)>, String) {
     let rate = |count: u64| Octets((count as f64 / seconds) as u64);
     match sight {

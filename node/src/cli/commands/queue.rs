@@ -87,7 +87,7 @@ impl ApiCommands {
     }
 }
 
-/// Returns the parameters of a filter, each with `&` before it.
+/// Returns the parameters of a filter as a query string. Each parameter begins with `&`.
 fn query(filter: &QueueFilter) -> String {
     let QueueFilter { sender, recipient, destination, older_than, error, state } = filter;
     let state = state.map(|state| match state {

@@ -94,7 +94,8 @@ fn missing_text(missing: &MissingBodies) -> String {
     )
 }
 
-/// Prints and returns what this node has of each Raft group. Fails with `advice` if it has nothing of one.
+/// Prints and returns this node's state of each Raft group. Fails with `advice` if the node has no data of
+/// one of the groups.
 async fn shown_remains(
     config: &Config,
     advice: &str,
@@ -117,7 +118,7 @@ async fn shown_remains(
     Ok(remains)
 }
 
-/// Makes this node the only one of its cluster, unless others still run.
+/// Makes this node the only node of its cluster. Fails if other nodes are still running.
 async fn continue_alone(
     config: &Config,
     remains: &[(GroupConfig, SurvivorState)],

@@ -22,7 +22,7 @@ impl ApiCommands {
                 sentences(&status).into_iter().try_for_each(|line| Ok(self.output.say(line)?))
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
-            // These run elsewhere.
+            // These subcommands are dispatched elsewhere, so they never get here.
             RegionCommand::Promote { .. } | RegionCommand::Drill { .. } => Ok(()),
             RegionCommand::Held => {
                 Ok(self.output.table(&self.client.list_all("/region/held").await?, QUEUE_COLUMNS)?)

@@ -51,7 +51,8 @@ impl ApiCommands {
     }
 }
 
-/// Returns the age of what would be lost; `None` if a copy was never complete.
+/// Returns the age in seconds of the oldest data that a promotion would lose; `None` if the copy of the
+/// metadata or of the bodies was never complete.
 fn oldest_loss(drill: &DrillView) -> Option<u64> {
     let bodies = if drill.has_own_bodies { drill.bodies_age_seconds? } else { 0 };
     Some(drill.copy_age_seconds?.max(bodies))
@@ -80,7 +81,8 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
             0 => Finding::new(STANDBY, "messages without bodies", State::Ok, "none"),
             missing => {
                 let text = format!("{missing}: their bodies are only in the primary region");
-                // Bodies of new mail are copied after some seconds.
+                // The body of a new message is copied only after some seconds, so a short lag is not a
+                // problem.
                 let is_new =
                     drill.bodies_age_seconds.is_some_and(|age| age < STANDBY_COPY_AGE_ALARM.as_secs());
                 let state = if is_new { State::Ok } else { State::Problem };

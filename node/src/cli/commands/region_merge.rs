@@ -20,7 +20,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 impl ApiCommands {
-    /// Fails if some messages could not be added.
+    /// Merges the mail of a former primary region. Fails if some messages could not be added.
     pub(super) async fn region_merge(&self, data: &Path, is_dry_run: bool) -> anyhow::Result<()> {
         let data = absolute(data).context("reading the current folder")?;
         let data = data.to_str().context("the path is not UTF-8")?.to_owned();

@@ -28,7 +28,8 @@ impl ApiCommands {
         found.iter().filter_map(Value::as_str).try_for_each(|address| Ok(self.output.say(address)?))
     }
 
-    /// Reads the file before anything changes, so that a wrong one has no effect.
+    /// Reads a file of recipients. Callers do this before they change anything, so that an invalid file has
+    /// no effect.
     pub(in crate::cli) fn read_recipients(
         &self,
         domain: &DomainName,
@@ -41,7 +42,7 @@ impl ApiCommands {
         Ok(addresses)
     }
 
-    /// Makes these the only recipients of the domain.
+    /// Replaces all recipients of the domain by the given ones.
     pub(in crate::cli) async fn replace_recipients(
         &self,
         domain: &DomainName,

@@ -57,7 +57,7 @@ impl ApiCommands {
                 if self.output.json {
                     return Ok(self.output.value(&script)?);
                 }
-                // Every octet as it was stored.
+                // Prints the script exactly as it was stored.
                 Ok(io::stdout().write_all(script["text"].as_str().unwrap_or_default().as_bytes())?)
             }
             SieveCommand::Put { owner, name, file, activate, activate_after } => {

@@ -77,7 +77,7 @@ fn last_step(item: &Value) -> &Value {
     item["steps"].as_array().and_then(|steps| steps.last()).unwrap_or(&Value::Null)
 }
 
-/// Returns a detail of the first step that has it.
+/// Returns the detail `name` from the first step that has such a detail.
 fn first_detail(item: &Value, name: &str) -> String {
     let steps = item["steps"].as_array().into_iter().flatten();
     let found = steps.filter_map(|step| step["details"].get(name)).next();

@@ -9,11 +9,12 @@ pub(in crate::cli) struct AccountLine {
     pub(in crate::cli) number: u64,
     /// The account, or why its line is invalid.
     pub(in crate::cli) account: Result<ImportedAccountView, String>,
-    /// Its password, if the file has that instead of a hash.
+    /// The account's password, if the file contains it in plain text instead of a hash.
     pub(in crate::cli) password: Option<Secret<String>>,
 }
 
-/// Splits what a file has as password: a hash, which begins with `{` or `$`, or the password itself.
+/// Interprets a password field, and returns `(hash, password)`. A text that begins with `{` or `$` is a hash;
+/// any other text is the password itself.
 pub(super) fn split_password(text: &str) -> (Option<String>, Option<Secret<String>>) {
     let plain = ["{PLAIN}", "{CLEARTEXT}", "{CLEAR}"].iter().find_map(|scheme| {
         text.get(..scheme.len())

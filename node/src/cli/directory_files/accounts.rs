@@ -32,7 +32,7 @@ pub(in crate::cli) struct AccountFile<'a> {
     pub(in crate::cli) ignored_columns: Vec<String>,
 }
 
-/// Reads a file in any of the forms. `domain` completes names without one.
+/// Reads a file in any of the supported formats. `domain` is added to names that have no domain.
 pub(in crate::cli) fn read<'a>(
     input: impl Read + 'a,
     domain: Option<DomainName>,
@@ -56,7 +56,8 @@ fn is_passwd(line: &str) -> bool {
     line.starts_with('#') || line.split_once(':').is_some_and(|(name, _)| is_name(name))
 }
 
-/// Returns the first line with a text and its ending, without consuming it; or as much of it as is buffered.
+/// Returns the first line that is not blank, with its line ending, without consuming it. Returns only the
+/// start of the line if the rest is not buffered yet.
 pub(super) fn first_line(input: &mut impl BufRead) -> io::Result<String> {
     let text = String::from_utf8_lossy(input.fill_buf()?).into_owned();
     Ok(text.split_inclusive('\n').find(|line| !line.trim().is_empty()).unwrap_or_default().to_owned())
@@ -136,7 +137,7 @@ fn table<'a>(
         };
         let (password_hash, password) = match split_password(hash) {
             (None, None) => split_password(password),
-            // A hash without a prefix, such as MD5, must not become the password.
+            // A hash without a prefix, such as a bare MD5 hash, must not be mistaken for the password.
             (None, Some(_)) if !hash.starts_with('{') => (Some(hash.clone()), None),
             found => found,
         };
@@ -179,7 +180,7 @@ fn of_passwd(number: u64, line: &str, domain: Option<&DomainName>) -> AccountLin
     let (password_hash, password) = split_password(field(1));
     let account = complete(field(0), domain).and_then(|address| {
         let rule = field(7).split_ascii_whitespace().find_map(dovecot_quota).transpose()?;
-        // The field for the name may have others after commas.
+        // The name field may contain further values, separated by commas.
         let name = field(4).split(',').next().unwrap_or_default().to_owned();
         Ok(ImportedAccountView {
             address,

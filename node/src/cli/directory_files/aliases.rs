@@ -25,18 +25,19 @@ pub(in crate::cli) struct AliasLine {
     pub(in crate::cli) alias: Result<AliasView, String>,
 }
 
-/// A line before it is checked.
+/// An unchecked entry: line number, alias and targets.
 type Entry = (u64, String, String);
 
-/// Reads a file in any of the forms. Several lines with the same alias are one.
+/// Reads a file in any of the supported formats. Several lines with the same alias are merged.
 pub(in crate::cli) fn read(input: impl Read) -> anyhow::Result<Vec<AliasLine>> {
     let text = read_text(input)?;
     let first = first_line(&mut text.as_bytes())?;
-    // A query without results prints no header either.
+    // An empty file is valid: a database query without results does not even print a header.
     if text.trim().is_empty() || first.trim_start().starts_with('{') {
         return Ok(json(&text));
     }
-    // The header of a table has no address, and the separator of a map is white space.
+    // A table begins with a header, which contains no address. A Postfix map begins with an address or a
+    // comment.
     let is_table = !first.contains('@') && !first.starts_with('#');
     Ok(merge(if is_table { table(&text, &first)? } else { postfix_map(&text) }))
 }
@@ -81,7 +82,7 @@ fn postfix_map(text: &str) -> Vec<Entry> {
     entries
 }
 
-/// Checks the entries, and joins those of one alias.
+/// Checks the entries, and merges those that have the same alias.
 fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
     let (mut lines, mut places): (Vec<AliasLine>, BTreeMap<String, usize>) = (Vec::new(), BTreeMap::new());
     for (number, alias, targets) in entries {
@@ -112,8 +113,9 @@ fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
     lines
 }
 
-/// Returns whether the old server gives mail for this target to a program: `ann#example.org@…` of PostfixAdmin's absence
-/// notes, or what mailcow discards or learns from.
+/// Returns whether the old server passes mail for this target to a program. Such targets are
+/// `ann#example.org@…` for PostfixAdmin's automatic replies, and the addresses by which mailcow discards mail
+/// or trains its spam filter.
 fn is_program(alias: &str, target: &str) -> bool {
     let target = target.to_lowercase();
     target.starts_with(&format!("{}@", alias.to_lowercase().replace('@', "#"))) && alias.contains('@')

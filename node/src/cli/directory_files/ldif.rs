@@ -64,7 +64,7 @@ impl<R: BufRead> LdifAccounts<R> {
         }
     }
 
-    /// Returns the next line without its ending, and the beginning of one that is too long to be read, such as a photo.
+    /// Returns the next line without its line ending. A line that is too long, such as a photo, is truncated.
     fn next_line(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.number += 1;
         let (mut line, most) = (Vec::new(), limits::IMPORT_LINE_OCTETS as u64);
@@ -99,7 +99,7 @@ impl<R: BufRead> Iterator for LdifAccounts<R> {
     }
 }
 
-/// Returns the attribute of a line `name: value`, if it is read.
+/// Returns the attribute of a line `name: value`, if it is one of [`ATTRIBUTES`].
 fn attribute_of(line: &[u8]) -> Option<&'static str> {
     let name = line.split(|octet| *octet == b':').next()?;
     ATTRIBUTES.into_iter().find(|wanted| wanted.as_bytes().eq_ignore_ascii_case(name))

@@ -26,7 +26,8 @@ fn invalid(text: &str) -> String {
     format!("{text:?} is not a size such as 1048576, 500MB or 20GiB")
 }
 
-/// Parses a size in Dovecot's form, with units of 1,024: `5G`, `500M`, `100` (kilobytes in a quota rule).
+/// Parses a size in Dovecot's format, in which units are powers of 1,024: `5G`, `500M`. A number without a
+/// unit is multiplied by `plain_unit`; in a quota rule, `100` means kilobytes.
 pub(super) fn parse_dovecot(text: &str, plain_unit: u64) -> Result<Option<u64>, String> {
     let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
     let number: u64 = digits.parse().map_err(|_| format!("{text:?} is not a size such as 5G"))?;

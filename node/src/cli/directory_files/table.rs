@@ -5,28 +5,30 @@ use std::io::Read;
 use anyhow::{Context as _, bail};
 use csv::{ReaderBuilder, StringRecord, Trim};
 
-/// Lines above the header, at most.
+/// Maximum number of lines above the header.
 const TITLE_LINES: usize = 20;
 
 /// A table with a header.
 pub(super) struct Table<R: Read> {
     records: csv::StringRecordsIntoIter<R>,
-    /// For each column its place in the list of wanted ones.
+    /// For each column of the file, its index in the list of wanted columns.
     columns: Vec<Option<usize>>,
     count: usize,
-    /// 1 if lines end in CR LF: the parser counts the LF of a line only when it has begun the next one.
+    /// Correction of line numbers: 1 if lines end in CR LF, because the parser counts the LF of a line only
+    /// when it has begun the next line.
     uncounted_lines: u64,
 }
 
-/// A row: its line, and a value for each wanted column, empty where it is missing.
+/// A row: its line number, and a value for each wanted column. A missing value is empty.
 pub(super) struct Row {
     pub(super) line: u64,
     pub(super) values: Vec<String>,
 }
 
 impl<R: Read> Table<R> {
-    /// Finds the header. `first` is a line of the file, for its separator; `wanted` has all names of each
-    /// column, the first column being required. Returns the names of other columns too.
+    /// Finds the header. `first` is a line of the file, from which the separator is detected. `wanted` lists
+    /// the accepted names of each column; its first column is required. Also returns the names of the columns
+    /// that are not wanted.
     pub(super) fn open(input: R, first: &str, wanted: &[&[&str]]) -> anyhow::Result<(Self, Vec<String>)> {
         let count = |separator: &u8| first.bytes().filter(|octet| octet == separator).count();
         let delimiter =
@@ -72,7 +74,7 @@ impl<R: Read> Iterator for Table<R> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             match self.records.next()? {
-                // A row without any value, as below the data of a spreadsheet.
+                // Skips a row without any value. Spreadsheets write such rows below the data.
                 Ok(record) if record.iter().all(str::is_empty) => {}
                 Ok(record) => return Some(Ok(self.row(&record))),
                 Err(error) if matches!(error.kind(), csv::ErrorKind::Utf8 { .. }) => {
@@ -86,7 +88,7 @@ impl<R: Read> Iterator for Table<R> {
     }
 }
 
-/// Returns a column name without case, spaces and punctuation.
+/// Returns a column name in lower case, without spaces and punctuation.
 fn fold(name: &str) -> String {
     name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }

@@ -25,11 +25,12 @@ pub(in crate::cli) struct Utf8Reader<R> {
 impl<R: Read> Utf8Reader<R> {
     pub(in crate::cli) fn new(mut input: R) -> io::Result<Self> {
         let mut start = Vec::new();
-        // So much that the first read returns a whole line, by which callers choose the form.
+        // Reads ahead far enough that the first read returns a whole line. Callers detect the file format
+        // from that line.
         (&mut input).take(BUFFER_OCTETS as u64).read_to_end(&mut start)?;
         let (encoding, mark) = match Encoding::for_bom(&start) {
             Some(found) => found,
-            // ASCII characters in UTF-16, without a mark.
+            // Detects UTF-16 without a byte order mark by the zero octets of ASCII characters.
             None if matches!(start[..], [1..=255, 0, 1..=255, 0, ..]) => (UTF_16LE, 0),
             None if matches!(start[..], [0, 1..=255, 0, 1..=255, ..]) => (UTF_16BE, 0),
             None => (UTF_8, 0),

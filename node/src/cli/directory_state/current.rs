@@ -38,14 +38,14 @@ pub(super) async fn current(
             state.accounts.insert(self::name(&account, "address")?, parse::<AccountState>(account)?);
         }
         for alias in client.list_all(&format!("{path}/aliases")).await? {
-            // Personal ones are the affair of their owners.
+            // Personal aliases are left out, because their owners manage them.
             if let AliasDetails { address, targets, personal: false, .. } = serde_json::from_value(alias)? {
                 state.aliases.insert(address, targets.into_iter().collect());
             }
         }
         for mut group in client.list_all(&format!("{path}/groups")).await? {
             let address: TypedAddress = self::name(&group, "address")?;
-            // The list has their number.
+            // The list of groups contains only the number of members, not their addresses.
             let members = match group["members"].as_u64() {
                 Some(0) => Vec::new(),
                 _ => {
@@ -77,7 +77,8 @@ fn name<T: DeserializeOwned>(item: &Value, field: &str) -> anyhow::Result<T> {
     serde_json::from_value(item[field].clone()).with_context(|| format!("unexpected {field} in a response"))
 }
 
-/// Reads what the state has of a response. Fields that the server does not send have their default.
+/// Parses the fields of a response that `T` knows, and ignores the others. Fields that the server does not
+/// send get their default value.
 fn parse<T: Default + Serialize + DeserializeOwned>(response: Value) -> anyhow::Result<T> {
     let known = fields(&T::default())?;
     let found = response.as_object().into_iter().flatten().filter(|(name, _)| known.contains_key(*name));

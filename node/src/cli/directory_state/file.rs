@@ -64,7 +64,7 @@ fn read_one(file: &Path) -> anyhow::Result<DirectoryState> {
     Ok(state)
 }
 
-/// Returns the file for a directory, without what has its default value.
+/// Returns the text of the file for a directory. Fields that have their default value are left out.
 pub(super) fn write(state: &DirectoryState) -> anyhow::Result<String> {
     let mut all = fields(state)?;
     strip(&mut all, "domains", &DomainState::default())?;
@@ -92,7 +92,8 @@ fn strip(all: &mut Map<String, Value>, table: &str, default: &impl Serialize) ->
     let entries = all.get_mut(table).and_then(Value::as_object_mut);
     for entry in entries.into_iter().flat_map(Map::values_mut).filter_map(Value::as_object_mut) {
         entry.retain(|name, value| default.get(name) != Some(value));
-        // The only one whose default is not null.
+        // `trash_days` is the only field with a default other than null. Its null is written as 0, which
+        // means never.
         if let Some(never) = entry.get_mut("trash_days").filter(|days| days.is_null()) {
             *never = 0.into();
         }

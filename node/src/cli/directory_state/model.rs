@@ -1,5 +1,5 @@
-//! What the file has. Fields are named as in the API. An absent field has its default value, so that a file describes a
-//! domain or account completely.
+//! The content of the file. Fields are named as in the API. An absent field has its default value, so that a
+//! file describes a domain or account completely.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,7 @@ pub(super) struct DomainState {
     pub(super) rules: Vec<MailRule>,
     pub(super) mta_sts: Option<StsMode>,
     pub(super) needs_second_factor: bool,
-    /// 0 in the file: never.
+    /// In the file, 0 means that messages in Junk and Trash are never deleted.
     #[serde(deserialize_with = "zero_is_never")]
     pub(super) trash_days: Option<u32>,
     pub(super) journal: Option<TypedAddress>,
@@ -96,7 +96,7 @@ pub(super) struct AccountState {
     pub(super) recipients_per_day: Option<u32>,
     pub(super) shared: bool,
     pub(super) role: Role,
-    /// Used when the account is created. Later the password is the user's own affair.
+    /// Used only when the account is created. After that, the user manages the password.
     pub(super) password_hash: Option<String>,
 }
 
@@ -143,7 +143,7 @@ pub(super) struct GroupState {
     pub(super) name: String,
     pub(super) list: bool,
     pub(super) owners: BTreeSet<TypedAddress>,
-    /// By default that of a new group: members for a mailing list, else anyone.
+    /// The default is the same as for a new group: members for a mailing list, otherwise anyone.
     pub(super) senders: Option<GroupSenders>,
     pub(super) named_senders: BTreeSet<TypedAddress>,
     pub(super) send_as: SendAs,

@@ -10,7 +10,7 @@ use sterna_storage::types::DomainName;
 use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
 
-/// What a step is about.
+/// The kind of object that a step changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Settings,
@@ -51,7 +51,7 @@ impl Action {
     }
 }
 
-/// One thing to create, change or delete.
+/// One object to create, change or delete.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Step {
     pub(super) action: Action,
@@ -60,7 +60,7 @@ pub(super) struct Step {
     pub(super) fields: Vec<Difference>,
 }
 
-/// A field that changes. For a new thing, `old` is the default.
+/// A field that changes. For a new object, `old` is the default.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Difference {
     pub(super) name: String,
@@ -68,14 +68,15 @@ pub(super) struct Difference {
     pub(super) new: Value,
 }
 
-/// What to delete where the file lacks it.
+/// Which kinds of objects to delete if the file does not list them.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Removal {
     pub(super) addresses: bool,
     pub(super) accounts: bool,
 }
 
-/// Returns the steps from one state to the other, and how many accounts are kept that the wanted state lacks.
+/// Returns the steps that turn `current` into `wanted`, and the number of accounts that are kept although
+/// `wanted` does not list them.
 pub(super) fn plan(
     current: &DirectoryState,
     wanted: &DirectoryState,
@@ -84,7 +85,7 @@ pub(super) fn plan(
     check_not_renamed(current, wanted)?;
     let is_complete = |domain: &DomainName| wanted.domains.contains_key(domain);
     let mut steps = Vec::new();
-    // First, since an address may get another use.
+    // Deletions come first, because a later step may use the address for something else.
     if removal.addresses {
         let aliases = current.aliases.keys().filter(|address| is_complete(address.domain()));
         delete(Kind::Alias, aliases, &wanted.aliases, &mut steps);
@@ -119,8 +120,8 @@ pub(super) fn plan(
     Ok((steps, kept.len()))
 }
 
-/// Fails if the files have an account under the address that it had before a rename. Applying them would create an empty
-/// account, and might delete the renamed one.
+/// Fails if the files list an account under the address that it had before it was renamed. Applying the files
+/// would create an empty account, and might delete the renamed one.
 fn check_not_renamed(current: &DirectoryState, wanted: &DirectoryState) -> anyhow::Result<()> {
     for old in wanted.accounts.keys() {
         if let Some(targets) = current.aliases.get(old)
@@ -145,14 +146,15 @@ pub(super) fn domains(state: &DirectoryState) -> BTreeSet<DomainName> {
     names.chain(of_addresses).cloned().collect()
 }
 
-/// Makes each value a field.
+/// Wraps each value in a map with the single field `targets`, so that it can be compared like other objects.
 fn targets<K: Ord + Clone, T: Serialize>(
     entries: &BTreeMap<K, T>,
 ) -> BTreeMap<K, BTreeMap<&'static str, &T>> {
     entries.iter().map(|(name, value)| (name.clone(), BTreeMap::from([("targets", value)]))).collect()
 }
 
-/// Compares two values of a field. All but names of people ignore case: addresses, domains, and words such as `junk`.
+/// Compares two values of a field. Case is ignored in addresses, domains and keywords such as `junk`, but not
+/// in the field `name`.
 fn is_same(field: &str, old: &Value, new: &Value) -> bool {
     old == new || field != "name" && old.to_string().to_lowercase() == new.to_string().to_lowercase()
 }
@@ -184,9 +186,9 @@ fn compare<K: Ord + ToString, T: Serialize, U: Serialize>(
         let old = current.map_or_else(|| Ok(default.clone()), fields)?;
         let action = if current.is_some() { Action::Change } else { Action::Create };
         let is_kept = |field: &str, new: &Value| match (action, field) {
-            // Only for new accounts.
+            // The password hash is applied only to new accounts.
             (Action::Change, "password_hash") => true,
-            // It can be replaced, but not removed.
+            // The default domain can be replaced, but not removed.
             (_, "default_domain") => new.is_null(),
             _ => false,
         };

@@ -70,7 +70,8 @@ impl ApiCommands {
         }
     }
 
-    /// Prints the steps and applies them, unless `dry_run`. One that fails does not stop the others.
+    /// Prints the steps and, unless `dry_run` is set, applies them. A step that fails does not stop the
+    /// others.
     pub(super) async fn take_all(&self, steps: &[Step], dry_run: bool) -> anyhow::Result<Applied> {
         let mut shown = Vec::new();
         let mut failed = 0;
@@ -130,7 +131,7 @@ fn requests(step: &Step) -> Vec<Request> {
     }
     let is_new = step.action == Action::Create;
     let mut requests: Vec<Request> = Vec::new();
-    // What the first request has of the fields.
+    // The fields that the first request already contains.
     let mut sent: &[&str] = &[];
     match step.kind {
         Kind::Alias if !is_new => return vec![(Method::PUT, path, json!(new("targets")))],
@@ -192,7 +193,7 @@ fn list_changes(path: &str, field: &Difference, batch: usize) -> Vec<Request> {
     removals.chain(added.chunks(batch).map(|part| request(part, "add"))).collect()
 }
 
-/// Returns what is only in the new list, and what is only in the old one.
+/// Returns the items that are only in the new list, and the items that are only in the old list.
 fn list_difference<'v>(old: &'v Value, new: &'v Value) -> (Vec<&'v str>, Vec<&'v str>) {
     let texts = |list: &'v Value| -> BTreeMap<String, &'v str> {
         let texts = list.as_array().into_iter().flatten().filter_map(Value::as_str);

@@ -13,7 +13,7 @@ use sterna_storage::types::Timestamp;
 
 use crate::http::types::ExportedMessageView;
 
-/// Keywords that file names can have: one for each small letter.
+/// Maximum number of keywords in a folder. File names encode each keyword as one lower-case letter.
 const KEYWORDS: usize = 26;
 
 /// A folder with the messages that it already has.
@@ -62,10 +62,11 @@ impl MaildirFolder {
         (uid_validity.parse() == Ok(self.uid_validity)).then(|| uid.parse().ok()).flatten()
     }
 
-    /// Writes `dovecot-uidlist`, which gives the messages their order, unless Dovecot has made one.
+    /// Writes `dovecot-uidlist`, which defines the order of the messages. Leaves the file alone if Dovecot
+    /// has written it.
     pub(super) fn finish(&self) -> anyhow::Result<()> {
         let (path, head) = (self.path.join("dovecot-uidlist"), format!("3 V{} N", self.uid_validity));
-        // Once Dovecot has opened the folder, its first line has more words.
+        // Once Dovecot has opened the folder, the first line of the file has more than three fields.
         let is_own = |text: &str| {
             text.starts_with(&head) && text.lines().next().is_some_and(|line| line.split(' ').count() == 3)
         };
@@ -114,7 +115,7 @@ impl MaildirFolder {
         Ok(letters.into_iter().collect())
     }
 
-    /// Returns the letter of a keyword; `None` if the folder has too many. A new one is stored before its
+    /// Returns the letter of a keyword; `None` if the folder has too many. A new keyword is stored before its
     /// first use.
     fn keyword(&mut self, keyword: &str) -> anyhow::Result<Option<char>> {
         let place = match self.keywords.iter().position(|known| known.eq_ignore_ascii_case(keyword)) {
@@ -140,7 +141,7 @@ fn create_folder(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Parses `dovecot-keywords`. Numbers without a keyword get an empty one.
+/// Parses `dovecot-keywords`. An unused number gets an empty string.
 fn keywords(file: &str) -> Vec<String> {
     let mut keywords = Vec::new();
     for (number, keyword) in file.lines().filter_map(|line| line.split_once(' ')) {
@@ -151,7 +152,7 @@ fn keywords(file: &str) -> Vec<String> {
     keywords
 }
 
-/// Replaces a file at once.
+/// Replaces a file atomically.
 pub(super) fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
     let new = path.with_extension("new");
     fs::write(&new, text)

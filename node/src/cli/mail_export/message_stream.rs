@@ -1,4 +1,5 @@
-//! Reads the messages that the admin API streams: for each a line of JSON, then its text.
+//! Reads the messages that the admin API streams. Each message is a line of JSON, followed by the message's
+//! text.
 
 use anyhow::{Context as _, bail};
 use bytes::{Bytes, BytesMut};

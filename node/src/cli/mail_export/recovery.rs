@@ -1,6 +1,6 @@
-//! `sterna bodies recover`: writes the mail of a bucket into Maildirs. Needs the cluster key, but no metadata. Without
-//! metadata the names of accounts and mailboxes and the flags are lost, and some messages that were deleted shortly before
-//! the loss come back.
+//! `sterna bodies recover`: writes the mail of a bucket into Maildirs. Needs the cluster key, but no
+//! metadata. Without metadata, account names, mailbox names and flags are lost, and some messages that were
+//! deleted shortly before the loss come back.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -40,7 +40,7 @@ struct Recovered {
 #[derive(Default)]
 struct Account {
     messages: u64,
-    /// How often each address is in the messages. The most frequent one is probably the account's.
+    /// How often each address occurs in the messages. The most frequent one probably belongs to the account.
     addresses: HashMap<String, u64>,
 }
 
@@ -69,7 +69,8 @@ pub(in crate::cli) async fn recover(
             let mut state = state.borrow_mut();
             if let Err(error) = result {
                 state.failed += 1;
-                // Without a reader of standard error, the number at the end must do.
+                // An error is ignored: if standard error is closed, the final count of failures has to
+                // suffice.
                 let _ = output.warn(format!("not recovered: {error:#}"));
             }
             let _ = output.progress("messages", state.written);
@@ -79,7 +80,7 @@ pub(in crate::cli) async fn recover(
     state.into_inner().print(output)
 }
 
-/// Writes a message into each mailbox that had it.
+/// Writes a message into each mailbox that contained it.
 async fn write(
     recovery: &BucketRecovery,
     body: &RecoverableBody,
@@ -118,8 +119,8 @@ async fn write(
     Ok(())
 }
 
-/// Returns the Maildir and its folder for each mailbox that has the message. None for deleted ones and for parts of the
-/// search index.
+/// Returns the Maildir and the folder in it for each mailbox that contains the message. Returns nothing for
+/// deleted messages and for parts of the search index.
 fn places(owners: &[Owner]) -> Vec<(String, PathBuf)> {
     let without_account = || (WITHOUT_ACCOUNT.to_owned(), PathBuf::new());
     let place = |owner: &Owner| match owner {

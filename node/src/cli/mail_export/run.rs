@@ -1,4 +1,4 @@
-//! Runs an export. A second one adds only new messages; nothing in the Maildir is changed or deleted.
+//! Runs an export. A repeated export adds only new messages; nothing in the Maildir is changed or deleted.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +27,8 @@ struct Totals {
     failed: Vec<Value>,
 }
 
-/// Writes all mail of the account into a Maildir, `with_deleted` also what is retained of its deleted mail.
+/// Writes all mail of the account into a Maildir. With `with_deleted`, also writes the deleted mail that is
+/// still retained.
 pub(in crate::cli) async fn run(
     client: &Client,
     output: &Output,
@@ -51,7 +52,8 @@ pub(in crate::cli) async fn run(
         let deleted = client.get(&format!("{path}/deleted")).await?;
         for mailbox in Page::<DeletedMailView>::deserialize(deleted)?.items {
             let name = maildir_name(["Deleted"].into_iter().chain(mailbox.name.levels()));
-            // All of them: messages are not deleted in the order of their UIDs.
+            // Requests all deleted messages, not only those after the last exported UID, because messages are
+            // not deleted in the order of their UIDs.
             let messages = format!("{path}/deleted/{}/messages", mailbox.id);
             export.write(&messages, &mailbox.name, open(name, mailbox.uid_validity)?).await?;
         }
@@ -69,7 +71,7 @@ struct Export<'a> {
 }
 
 impl Export<'_> {
-    /// Writes the messages at this path of the API that the folder lacks.
+    /// Fetches the messages from this path of the API, and writes those that the folder does not contain yet.
     async fn write(
         &mut self,
         path: &str,
@@ -101,13 +103,14 @@ impl Export<'_> {
     }
 }
 
-/// Adds the subscribed names to those that the Maildir has.
+/// Adds the names of the subscribed mailboxes to the Maildir's file `subscriptions`.
 fn add_subscriptions(root: &Path, mailboxes: &[MailboxView]) -> anyhow::Result<()> {
     const VERSION: &str = "V\t2\n\n";
     let path = root.join("subscriptions");
     let mut text = fs::read_to_string(&path).unwrap_or_else(|_| VERSION.to_owned());
     if !text.starts_with(VERSION) {
-        // Of an older version, with names in the form of its server.
+        // The file has an older format, in which names are written in a server-specific form. It is left
+        // unchanged.
         return Ok(());
     }
     for mailbox in mailboxes.iter().filter(|mailbox| mailbox.subscribed) {

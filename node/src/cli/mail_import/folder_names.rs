@@ -7,7 +7,7 @@ use sterna_storage::mailstore::MailboxName;
 use crate::http::types::MailboxView;
 use crate::mail_sources::source::SourceFolder;
 
-/// Names that programs give to such folders, for sources that do not tell their use.
+/// Usual names of special-use folders, for sources that do not state the use of their folders.
 const USUAL_NAMES: [(&str, &[&str]); 5] = [
     (
         "\\Sent",
@@ -32,7 +32,7 @@ pub(in crate::cli) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]
         };
         let usual = || {
             let names = USUAL_NAMES.iter().find(|(known, _)| known == special_use)?.1;
-            // A folder with the mailbox's own name comes first.
+            // A folder with the same name as the mailbox is preferred.
             let names = [mailbox.name.as_str()].into_iter().chain(names.iter().copied());
             names.into_iter().find_map(|name| folders.iter().find(|folder| has_name(folder, name)))
         };
@@ -41,7 +41,7 @@ pub(in crate::cli) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]
         }
     }
     let name = |folder: &SourceFolder| {
-        // Folders below such a folder move with it.
+        // The subfolders of a special-use folder move with it.
         let moved = moved.iter().find(|(levels, _)| folder.levels.starts_with(levels));
         match moved {
             Some((levels, name)) => {

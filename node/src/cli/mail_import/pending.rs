@@ -1,9 +1,9 @@
 //! Finds out which messages of a folder are new to the account.
 //!
-//! Each copy of a message has an id: a hash of its mailbox, its text, and how many messages with the same
-//! text precede it. So a message has the same id whether it comes from a file or by IMAP, also after its
-//! source has numbered all messages anew, and real duplicates stay. Its id at the source saves reading the
-//! text.
+//! Each copy of a message has an id, which is a hash of its mailbox, its text, and the number of earlier
+//! messages with the same text. So a message has the same id whether it comes from a file or by IMAP, and
+//! even after the source has renumbered all messages, while real duplicates are kept. The id that the source
+//! gives to a message is stored too, so that a later import can skip the message without reading its text.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,7 @@ impl Occurrences {
 pub(super) struct Pending {
     mailbox: MailboxName,
     pub(super) messages: Vec<ListedMessage>,
-    /// Number of messages that it has.
+    /// Number of messages in the folder that the account already has.
     pub(super) known: u64,
     occurrences: Occurrences,
 }

@@ -150,7 +150,7 @@ async fn choose_folders(
         let name = folder.source.levels.join("/");
         let above =
             |one: &String| name == *one || name.strip_prefix(one).is_some_and(|rest| rest.starts_with('/'));
-        // `\Flagged` shows messages of other folders.
+        // A `\Flagged` folder is virtual: it only shows messages of other folders.
         options.exclude.iter().any(above) || folder.source.special_use.as_deref() == Some("\\Flagged")
     };
     let folder = |(index, (source, name)): (usize, (SourceFolder, MailboxName))| Folder {
@@ -187,11 +187,13 @@ impl Import<'_> {
 
     async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
         self.totals.existed += amount.known;
-        // Later, what the user has deleted or unsubscribed stays so.
+        // Only the first import subscribes a mailbox or creates an empty one, so that a later import does not
+        // undo what the user has unsubscribed or deleted.
         let is_first = amount.known == 0;
         let new = NewMailboxView {
             name: folder.mailbox.clone(),
-            // Many programs show only subscribed folders, so those of a source without subscriptions get one.
+            // Many mail programs show only subscribed folders, so a folder is subscribed if its source has no
+            // subscriptions.
             subscribe: is_first && folder.source.subscribed.unwrap_or(true),
             create: !folder.source.name_only && (is_first || amount.messages > 0),
         };
@@ -237,8 +239,8 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Returns what is to be sent for the messages that were read. Those whose text the account has, from
-    /// another source, are sent without it.
+    /// Returns the uploads for the messages that were read. A message is sent without its text if the account
+    /// already has that text from another source.
     async fn prepare(
         &mut self,
         folder: &Folder,
@@ -254,7 +256,7 @@ impl Import<'_> {
                     self.fail(folder, unreadable)?;
                     continue;
                 }
-                // Deleted at the source since the folder was listed.
+                // The message was deleted at the source after the folder was listed.
                 None => continue,
             };
             let ids = pending.ids(listed, &message.text);
@@ -334,7 +336,8 @@ impl Import<'_> {
     }
 }
 
-/// Splits messages into batches that fit into one request with the next one still to come.
+/// Splits messages into batches. Each batch stays within half of a request's limits on octets and messages,
+/// except that a larger message forms a batch of its own.
 fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessage]> {
     std::iter::from_fn(move || {
         let mut octets = 0;

@@ -1,5 +1,5 @@
-//! The account that receives the mail, through the admin API. All requests can be repeated, so they are tried
-//! again while the server is away or a cluster elects a leader.
+//! The account that receives the mail, through the admin API. All requests are idempotent, so they are
+//! retried while the server is unavailable or a cluster elects a leader.
 
 use std::io::{self, Write as _};
 
@@ -39,8 +39,8 @@ impl<'a> Target<'a> {
         Self { client, path: at_account(account) }
     }
 
-    /// Returns how much fits into the account. Not repeated: the first request finds wrong addresses and
-    /// tokens.
+    /// Returns how much mail fits into the account. This is the first request, and it is not retried, so that
+    /// a wrong address or token is reported at once.
     pub(super) async fn limits(&self) -> anyhow::Result<ImportTargetView> {
         Ok(ImportTargetView::deserialize(self.client.get(&format!("{}/import", self.path)).await?)?)
     }
@@ -105,7 +105,7 @@ pub(in crate::cli) async fn message_limit(client: &Client, account: &Address) ->
     Ok(Target::new(client, account).limits().await?.message_octets)
 }
 
-/// Sends a request again until the server is back, for about two minutes.
+/// Retries a request for about two minutes while the server is unavailable.
 async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<Value>) -> anyhow::Result<T> {
     let mut wait = limits::IMPORT_FIRST_BACKOFF;
     loop {
@@ -114,7 +114,7 @@ async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<
             Err(error)
                 if error.downcast_ref::<Temporary>().is_some() && wait <= limits::IMPORT_MAX_BACKOFF =>
             {
-                // Without standard error there is no place for it.
+                // An error is ignored: there is no other place to report it.
                 let _ = writeln!(io::stderr(), "{error}: trying again in {} s", wait.as_secs());
                 tokio::time::sleep(wait).await;
                 wait *= 2;

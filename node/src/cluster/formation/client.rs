@@ -1,4 +1,4 @@
-//! Asks another node which cluster it belongs to, or to join it.
+//! Asks another node which cluster it belongs to, or asks to join that cluster.
 
 use hyper::StatusCode;
 use sterna_storage::cluster::{ClusterId, NodeAddress};

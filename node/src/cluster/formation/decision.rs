@@ -1,5 +1,5 @@
-//! Decides what a node without a cluster does next. An empty data folder is a first start or a lost disk, and
-//! only other nodes and the bucket know which.
+//! Decides what a node without a cluster does next. An empty data folder means either a first start or a lost
+//! disk. Only the other nodes and the bucket can show which of the two it is.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub(in crate::cluster) struct Facts<'a> {
 pub(in crate::cluster) enum Step {
     /// Join the cluster of one of these nodes.
     Join(Vec<NodeAddress>),
-    /// Create the cluster, unless the bucket belongs to one.
+    /// Create the cluster, unless the bucket already belongs to a cluster.
     Create,
     /// Ask again later, for this reason.
     Wait(String),

@@ -1,6 +1,6 @@
 //! Creates a cluster that has no node yet. First the new id is saved on this disk, then the bucket is marked
-//! with it, then the node's files are created: an interrupted run continues, and a lost disk founds no second
-//! cluster beside the bodies of the first.
+//! with it, then the node's files are created. This order lets an interrupted run continue. It also keeps a
+//! node that has lost its disk from creating a second cluster in the bucket of the first.
 
 use std::path::Path;
 
@@ -23,8 +23,8 @@ pub(in crate::cluster) struct Founding<'a> {
 }
 
 impl Founding<'_> {
-    /// Returns whether an earlier run has marked the bucket: then this node creates the cluster, whatever else
-    /// answers.
+    /// Returns whether an earlier run of this node has marked the bucket. If so, this node creates the
+    /// cluster, whatever the other nodes answer.
     pub(in crate::cluster) async fn has_begun(&self) -> anyhow::Result<bool> {
         let saved = ClusterFolder::below(self.data).new_cluster()?;
         Ok(saved.is_some() && self.bucket.owner().await?.map(ClusterId) == saved)

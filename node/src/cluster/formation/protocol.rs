@@ -10,7 +10,7 @@ use crate::cluster::rpc::handshake::Hello;
 /// Path of the question.
 pub(in crate::cluster) const PATH: &str = "/cluster";
 
-/// Asks which cluster the other node belongs to, and to join it.
+/// Asks which cluster the other node belongs to, and optionally asks to join it.
 #[derive(Serialize, Deserialize)]
 pub(in crate::cluster) struct Question {
     pub(in crate::cluster) hello: Hello,

@@ -1,5 +1,5 @@
-//! Moves the state of a removed node aside, so that the machine can join again. It is kept: it may contain mail
-//! that the cluster has lost. That of a frontend contains none, and is deleted.
+//! Moves the state of a removed node aside, so that the machine can join again. The state is kept, because it
+//! may contain mail that the cluster has lost. The state of a frontend contains no mail, and is deleted.
 
 use std::fs;
 use std::io;
@@ -33,13 +33,13 @@ pub(in crate::cluster) fn leave_behind(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Moves the node's files and its Raft groups to a folder of their own, and returns that. An interrupted run is
-/// continued by the next one.
+/// Moves the node's files and its Raft groups to a folder of their own, and returns the path of that folder.
+/// If this is interrupted, the next run continues it.
 fn set_aside(data: &Path, identity: Identity) -> anyhow::Result<PathBuf> {
     let aside = data.join(format!("removed-{}-{}", identity.cluster, identity.node));
     let moved = || {
         durable_fs::create_folder(&aside)?;
-        // The folder `cluster` goes last: it records that the node was removed.
+        // The folder `cluster` is moved last, because it records that the node was removed.
         for name in [GROUPS, "cluster"] {
             match fs::rename(data.join(name), aside.join(name)) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

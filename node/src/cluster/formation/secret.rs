@@ -1,5 +1,6 @@
 //! The secret by which nodes without certificates recognize each other. It is never sent: each side sends a
-//! proof that is valid only for the TLS connection in use (RFC 9266), so that a node in between cannot use it.
+//! proof that is valid only for the TLS connection in use (RFC 9266), so that a man in the middle cannot
+//! reuse it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,8 +12,8 @@ use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
-/// Minimum length in octets. A server that pretends to be a node gets a proof, with which it can try out short
-/// secrets.
+/// Minimum length in octets. A server that pretends to be a node receives a proof, and could use that proof
+/// to guess a short secret offline.
 const SHORTEST: usize = 16;
 /// Label of the exported keying material (RFC 5705).
 const EXPORTER: &[u8] = b"EXPORTER-sterna-cluster-secret";
@@ -22,7 +23,7 @@ const EXPORTER: &[u8] = b"EXPORTER-sterna-cluster-secret";
 #[derive(Clone)]
 pub(in crate::cluster) struct SecretFile {
     file: PathBuf,
-    /// The last valid content, for as long as the file is missing or not valid.
+    /// The last valid content of the file. It is used while the file is missing or not valid.
     last: Arc<Mutex<ClusterSecret>>,
 }
 
@@ -30,14 +31,14 @@ pub(in crate::cluster) struct SecretFile {
 #[derive(Clone)]
 pub(in crate::cluster) struct ClusterSecret(hmac::Key);
 
-/// The side that proves its knowledge. Neither side's proof is valid for the other.
+/// The side that sends a proof. A client's proof is never valid as a server's proof, or vice versa.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::cluster) enum Side {
     Client,
     Server,
 }
 
-/// Identifies a TLS connection; both of its ends compute the same.
+/// Identifies a TLS connection. Both ends of the connection compute the same id.
 pub(in crate::cluster) struct ConnectionId([u8; 32]);
 
 impl ConnectionId {

@@ -1,5 +1,5 @@
 //! Answers nodes that know the cluster's secret: which cluster this node belongs to, and requests to join it.
-//! All others learn nothing but that they do not know the secret.
+//! Any other client learns only that its proof is wrong.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -104,7 +104,8 @@ impl FormationServer {
         let (status, octets) = match answered {
             Ok(octets) => (StatusCode::OK, octets),
             Err((status, reason)) => {
-                // Nodes ask while the cluster is being created, and ask again.
+                // A conflict is not logged. It is normal while the cluster is being created, and the other
+                // node asks again.
                 if status != StatusCode::CONFLICT
                     && let Some(untold) = self.refusals.allow(Instant::now())
                 {

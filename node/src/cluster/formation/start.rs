@@ -23,8 +23,8 @@ use crate::limits;
 use crate::server::body_storage;
 use crate::server::readiness::Readiness;
 
-/// Returns once this machine is a node of a cluster. Without `cluster.voters` it only checks that the node was
-/// not removed. The readiness says what the node waits for.
+/// Returns once this machine is a node of a cluster. Without `cluster.voters` it only checks that the node
+/// was not removed. Reports in `health` what the node is waiting for.
 pub(crate) async fn ensure_member(config: &Config, health: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);
@@ -46,7 +46,7 @@ pub(crate) async fn ensure_member(config: &Config, health: &Readiness) -> anyhow
     let drain = Drain::new();
     listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
     let formed = starting.run().await;
-    // The node's own server opens the port next.
+    // Releases the cluster port, because the node's regular server opens it next.
     drain.shut_down(limits::FORMATION_GRACE).await;
     formed
 }
@@ -146,7 +146,8 @@ impl Formation<'_> {
                     return Ok(None);
                 }
                 Err(error) => {
-                    // The node with this key may have been removed.
+                    // The cluster may have removed the node that had this key, so the next attempt uses a new
+                    // key.
                     if matches!(error, AskError::Rejected(_)) {
                         candidate.forget()?;
                     }
@@ -158,7 +159,8 @@ impl Formation<'_> {
     }
 }
 
-/// Reports why this node has no cluster yet: at once, and as a warning if that lasts.
+/// Reports why this node has no cluster yet. The reason is reported at once, and as a warning if the wait
+/// lasts.
 struct Waiting<'a> {
     health: &'a Readiness,
     last: Option<(String, Instant)>,

@@ -1,5 +1,5 @@
-//! Gives votes to the members that `cluster.voters` names, and takes them from others. On each node; only the
-//! leader of a group changes it.
+//! Makes the members that `cluster.voters` names voters, and demotes all other voters. This runs on every
+//! node, but only the leader of a group changes that group.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ enum Change {
     Demote(NodeId),
     /// Remove a learner that was removed from the cluster, or has lost its disk.
     Remove(NodeId),
-    /// Finish a change after its leader has stopped in between.
+    /// Finish a change that the previous leader has left incomplete.
     Finish,
 }
 
@@ -45,7 +45,8 @@ impl Facts<'_> {
         for address in self.listed {
             let there = self.nodes.addresses.iter().filter(|(_, known)| *known == address);
             let answering = there.map(|(node, _)| *node).filter(|node| !self.silent.contains(node));
-            // If two nodes answer, one is about to report another address.
+            // If two nodes with this address answer, one of them is about to report a new address, so the
+            // address is skipped for now.
             let [new] = answering.collect::<Vec<_>>()[..] else { continue };
             match old_voter(new) {
                 Some((old, _)) if !is_voter(new) => return Some(Change::Replace { old: *old, new }),
@@ -68,8 +69,9 @@ impl Facts<'_> {
         self.nodes.addresses.get(&node).is_some_and(|address| self.listed.contains(address))
     }
 
-    /// Returns whether a majority of the other voters answers, and a majority of the list is among them: a
-    /// mistyped list must not take the votes of all.
+    /// Returns whether `node` can be demoted safely. A majority of the other voters must answer, and those
+    /// that answer must include a majority of `cluster.voters`. Otherwise a mistyped list could demote all
+    /// voters.
     fn can_spare(&self, node: NodeId) -> bool {
         let others = self.members.iter().filter(|member| member.is_voter && member.node != node);
         let others = others.map(|member| member.node).collect::<Vec<_>>();
@@ -79,8 +81,8 @@ impl Facts<'_> {
     }
 }
 
-/// Returns the nodes with an address that belongs to a newer one now, each with that one. A node that still answers
-/// only changes its address.
+/// Returns pairs `(old, new)`, in which `old` does not answer and the newer node `new` has taken over its
+/// address. A node that still answers is not replaced: it is only changing its address.
 fn replaced_nodes(nodes: &NodeList, silent: &BTreeSet<NodeId>) -> Vec<(NodeId, NodeId)> {
     let newest = |address| nodes.addresses.iter().rev().find(|(_, known)| *known == address);
     let all = nodes.addresses.iter().filter(|(node, _)| silent.contains(node));
@@ -91,7 +93,7 @@ fn replaced_nodes(nodes: &NodeList, silent: &BTreeSet<NodeId>) -> Vec<(NodeId, N
     replaced.collect()
 }
 
-/// Keeps the voters of the groups as `cluster.voters` names them.
+/// Keeps the voters of the groups in line with `cluster.voters`.
 pub(in crate::cluster) struct Voters {
     pub(in crate::cluster) listed: Vec<NodeAddress>,
     pub(in crate::cluster) peers: NodeTable,
@@ -100,7 +102,7 @@ pub(in crate::cluster) struct Voters {
 }
 
 impl Voters {
-    /// Returns the nodes if a change may be due. Asks no other node.
+    /// Returns the node list if a change may be due. Does not call any other node.
     pub(in crate::cluster) fn unsettled(&self) -> Option<Arc<NodeList>> {
         let nodes = self.peers.current();
         (nodes.is_complete && !self.is_settled(&nodes)).then_some(nodes)
@@ -147,7 +149,7 @@ impl Voters {
         }
     }
 
-    /// Removes replaced nodes from the cluster once no group has them.
+    /// Removes replaced nodes from the cluster once they are no longer members of any group.
     async fn remove_replaced(&self, nodes: &NodeList, silent: &BTreeSet<NodeId>) {
         let [config, _] = &self.groups;
         if config.status().role != Role::Leader {

@@ -126,7 +126,7 @@ impl Registrar {
     ) -> Result<JoinResponse, Error> {
         let invalid = |reason: String| Error::Invalid(reason.into());
         asking.hello.check_version().map_err(invalid)?;
-        // Checked before a use of the token is counted.
+        // The key is checked first, so that this error does not consume a use of the token.
         self.check_known_key(asking.known_key.as_deref())?;
         let token: JoinSecret = asking.token.parse()?;
         let request = STANDARD.decode(&asking.request).map_err(|error| invalid(error.to_string()))?;
@@ -144,8 +144,8 @@ impl Registrar {
         self.certify(node, &request, now, certificate_lifetime(false)).await
     }
 
-    /// Admits a node that has proven to know the cluster's secret, and reads `data_format`. Errors are those of
-    /// [`Registrar::admit`].
+    /// Admits a node that has proved that it knows the cluster's secret. `data_format` is the highest data
+    /// format that the node can read. Errors are the same as for [`Registrar::admit`].
     pub(in crate::cluster) async fn admit_trusted(
         &self,
         new: &NewMember,
@@ -179,7 +179,7 @@ impl Registrar {
         Ok(())
     }
 
-    /// Issues the certificate of an added node, and collects all that it needs.
+    /// Issues the certificate of an added node, and collects everything that the node needs.
     async fn certify(
         &self,
         node: NodeId,

@@ -27,7 +27,7 @@ pub fn init(data: &Path, address: &NodeAddress, now: Timestamp) -> anyhow::Resul
     create_cluster(check_unused(data)?, data, address, ClusterId::random(), now)
 }
 
-/// Like [`init`], for a cluster with an id that is already in use. Can be repeated.
+/// Like [`init`], but with a cluster id that was chosen already. Can be repeated.
 pub(in crate::cluster) fn init_as(
     cluster: ClusterId,
     data: &Path,
@@ -62,13 +62,14 @@ fn create_cluster(
     cluster_key::load_or_create(&data.join("cluster.key")).context("creating the cluster key")?;
     folder.save_authority_key(&authority.key())?;
     folder.save_members(&NodeList { addresses: [(FIRST, address.clone())].into(), ..NodeList::default() })?;
-    // Written last: this file makes the folder a node's.
+    // The certificate is written last, because its presence marks the folder as belonging to a node.
     folder.save_certificate(&credentials)?;
     Ok(credentials)
 }
 
 /// Returns the CA key and the node certificate if this is the first node and the cluster is not stored yet.
-/// Fails if the key belongs to another CA or another node: an interrupted `init` has left it.
+/// Fails if the key belongs to another CA or another node, which means that an interrupted `init` has left it
+/// behind.
 pub(in crate::cluster) fn bootstrap_secrets(
     folder: &ClusterFolder,
 ) -> anyhow::Result<Option<(Secret<Vec<u8>>, NodeCertificate)>> {

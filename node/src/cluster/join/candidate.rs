@@ -1,4 +1,5 @@
-//! Files of a node that is joining a cluster: its key before, and all others after it was admitted.
+//! Files of a node that is joining a cluster. Its key is written before the node is admitted, all other files
+//! afterwards.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -77,9 +78,10 @@ impl Candidate {
         let removed = granted.removed.iter().copied().map(NodeId).collect();
         let keys = read_keys(&granted.keys)?;
         folder.save_members(&NodeList { addresses, keys, removed, ..NodeList::default() })?;
-        // An interrupted `init` may have left the CA key: this node creates no cluster.
+        // An interrupted `init` may have left a CA key behind. This node joins a cluster, so it must not keep
+        // that key.
         folder.delete_authority_key()?;
-        // Written last: this file makes the folder a node's.
+        // The certificate is written last, because its presence marks the folder as belonging to a node.
         folder.save_certificate(&credentials)?;
         folder.delete_joining_key()?;
         Ok(credentials)

@@ -90,8 +90,8 @@ impl Authority {
         Secret::new(self.key.serialize_der())
     }
 
-    /// Issues a certificate for the request's key and the given node number, valid for `life` from `now`, and for 24
-    /// hours before, because clocks of nodes differ.
+    /// Issues a certificate for the request's key and the given node number. It is valid until `life` after
+    /// `now`. Its validity begins 24 hours before `now`, because the clocks of nodes differ.
     pub fn issue(
         &self,
         node: NodeId,
@@ -237,7 +237,7 @@ impl CertificateInfo {
         self.from <= now && now < self.until
     }
 
-    /// Returns whether it was issued to a frontend: their certificates are valid for a short time.
+    /// Returns whether the certificate was issued to a frontend, which is recognized by its short lifetime.
     pub fn is_frontend(&self) -> bool {
         self.until.since(self.from) <= limits::FRONTEND_CERTIFICATE_LIFETIME + limits::CERTIFICATE_SKEW
     }

@@ -50,9 +50,9 @@ impl Renewal {
         }
     }
 
-    /// Renews the certificate if at most a third of its lifetime is left, or if it is not valid yet and no
-    /// previous one is valid. Returns whether it did. The previous certificate is saved, for the case that
-    /// the clock was ahead.
+    /// Renews the certificate if at most a third of its lifetime is left, or if it is not valid yet and there
+    /// is no valid previous certificate. Returns whether it was renewed. The previous certificate is saved in
+    /// case the clock is ahead.
     pub async fn renew_if_due(&self, now: Timestamp) -> anyhow::Result<bool> {
         self.use_previous_if_not_yet_valid(now)?;
         let current = self.live.current();
@@ -76,8 +76,8 @@ impl Renewal {
         Ok(true)
     }
 
-    /// Uses the previous certificate if it is valid and the current one is not yet: the clock was ahead at
-    /// its renewal.
+    /// Switches to the previous certificate if it is valid and the current one is not valid yet. This happens
+    /// if the clock was ahead at the renewal.
     fn use_previous_if_not_yet_valid(&self, now: Timestamp) -> anyhow::Result<()> {
         if self.live.current().facts.from <= now {
             return Ok(());

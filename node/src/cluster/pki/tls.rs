@@ -30,7 +30,8 @@ pub(in crate::cluster) const JOINING: &[u8] = b"sterna-join";
 /// ALPN protocol of nodes that authenticate by the cluster's secret.
 pub(in crate::cluster) const SECRET: &[u8] = b"sterna-secret";
 
-/// Contained in the error of the client of a removed node: the name of the TLS alert.
+/// Name of the TLS alert that a removed node receives when it connects. It appears in the text of that node's
+/// error.
 pub(in crate::cluster) const REMOVED: &str = "CertificateRevoked";
 
 /// Returns the client configuration for calls to the node `expected`: sends this node's certificate, and
@@ -66,7 +67,7 @@ pub(in crate::cluster) fn join_client_config(authority: Fingerprint) -> Result<C
 }
 
 /// Returns the client configuration for connections on which both sides prove that they know the cluster's
-/// secret. Certificates mean nothing there.
+/// secret. Certificates are not verified on these connections.
 pub(in crate::cluster) fn secret_client_config() -> Result<ClientConfig, Error> {
     client_without_certificate(Trust::Secret, SECRET)
 }
@@ -111,8 +112,8 @@ pub(in crate::cluster) fn join_server_config(live: &CurrentCertificate) -> Resul
     Ok(without_resumption(builder.with_cert_resolver(Arc::new(live.clone())), JOINING))
 }
 
-/// Returns the server side of [`secret_client_config`]. Its certificate is a new one, which tells nothing
-/// about this node.
+/// Returns the server side of [`secret_client_config`]. It uses a newly generated certificate, which reveals
+/// nothing about this node.
 pub(in crate::cluster) fn secret_server_config() -> Result<ServerConfig, Error> {
     let general = |error: rcgen::Error| Error::General(error.to_string());
     let made = rcgen::generate_simple_self_signed([NO_NAME.to_owned()]).map_err(general)?;
@@ -280,7 +281,7 @@ impl ClientCertVerifier for ClientVerifier {
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.inner.verify_client_cert(certificate, others, now)?;
         match self.judge.judge(certificate) {
-            // The alert of this error tells a node that was off that it was removed meanwhile.
+            // This error causes the TLS alert from which a node learns that it was removed while it was off.
             Err(IdentityError::Excluded(Exclusion::Removed(_))) => {
                 Err(Error::InvalidCertificate(CertificateError::Revoked))
             }

@@ -156,7 +156,7 @@ struct ConnectFailure {
     dialing: Option<AbortOnDropHandle<Result<Sender, String>>>,
 }
 
-/// Permits of a call in flight: one for the call, some for its octets.
+/// Permits of a call in flight: one permit for the call itself, and further permits for its size.
 type InFlightPermit = (OwnedSemaphorePermit, OwnedSemaphorePermit);
 
 impl CallSender {
@@ -218,8 +218,8 @@ impl CallSender {
         }
     }
 
-    /// Returns the result of the reconnect in the background, and starts one after the backoff. `None`: no
-    /// result yet.
+    /// Polls the reconnect that runs in the background, or starts one if the backoff has passed. Returns
+    /// `None` while there is no result.
     async fn poll_reconnect(&self, failure: &mut ConnectFailure) -> Option<Result<Sender, String>> {
         match failure.dialing.take() {
             Some(dialing) if dialing.is_finished() => {

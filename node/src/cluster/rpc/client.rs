@@ -44,8 +44,8 @@ impl RpcClient {
         self.dialer.rival.warning(Instant::now())
     }
 
-    /// Connects to all other nodes once, for at most [`limits::INTRODUCTION_TIMEOUT`]. One that has removed this
-    /// node says so.
+    /// Connects to all other nodes once, for at most [`limits::INTRODUCTION_TIMEOUT`]. If the cluster has
+    /// removed this node, it learns that from their answers.
     pub(in crate::cluster) async fn introduce(&self, own: NodeId) {
         let members = self.dialer.peers.current();
         let others = members.addresses.iter().filter(|(node, _)| **node != own);

@@ -86,7 +86,8 @@ impl Dialer {
                 tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
             let stream = connect_tls(address, config).await?;
             let greeted = self.greet(to, stream).await;
-            // Only now: before the TLS handshake has proven that this is the node, anyone can send the alert.
+            // The alert that reports a removal is trusted only here, after the TLS handshake has
+            // authenticated the node. Before that, anyone could send it.
             if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
                 self.peers.report_removal(to);
             }

@@ -24,7 +24,7 @@ struct Shared {
     /// Receives a node when its last connection has closed.
     left: mpsc::UnboundedSender<NodeId>,
     came: Notify,
-    /// How long a second run must have been trying until it counts as another node.
+    /// How long a second process run must keep trying to connect before it counts as a duplicate node.
     grace: Duration,
 }
 
@@ -51,9 +51,10 @@ struct DuplicateSighting {
 pub(in crate::cluster) struct DuplicateNode {
     /// Address of the first run.
     pub(in crate::cluster) first: IpAddr,
-    /// Whether both run. Until then, the first one may have stopped without closing its connections.
+    /// Whether both processes are certainly running. Within the grace period, the first one may have stopped
+    /// without closing its connections.
     pub(in crate::cluster) is_certain: bool,
-    /// Whether it should be logged: false if it was reported recently.
+    /// Whether the duplicate should be logged; false if it was reported recently.
     pub(in crate::cluster) is_news: bool,
 }
 

@@ -67,7 +67,8 @@ impl NodeConnection {
         let theirs = Hello::read(&octets).map_err(invalid)?;
         theirs.check_version().map_err(|reason| {
             tracing::warn!(node = %self.from.node, peer = %self.peer, reason, "incompatible protocol version");
-            // The calling node reads this: `reason` calls it "it", and the called node "this node".
+            // The calling node shows this text. `reason` is worded from the called node's point of view, so
+            // the text says which node is speaking.
             (StatusCode::UPGRADE_REQUIRED, format!("incompatible protocol versions; the called node says about node {}: {reason}", self.from.node))
         })?;
         match self.twins.enter(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
@@ -171,7 +172,7 @@ struct Held {
 }
 
 impl Held {
-    /// Reserves the share of one call. Clients limit themselves to half of these limits.
+    /// Reserves the share of one call. Clients use at most half of the limits that are enforced here.
     fn take(in_hand: &Arc<InFlight>, octets: usize) -> Result<Self, Refused> {
         let calls = 1 + in_hand.calls.fetch_add(1, Ordering::Relaxed);
         let all = octets.saturating_add(in_hand.octets.fetch_add(octets, Ordering::Relaxed));
@@ -197,8 +198,8 @@ impl Drop for Held {
 #[derive(Default)]
 pub(in crate::cluster) struct CallOrder(Mutex<Option<Before>>);
 
-/// Place of one call in the order. Dropping it lets the next call begin, after those that this one still
-/// waited for.
+/// Place of one call in the order. When the ticket is dropped, the next call may begin, but only after any
+/// earlier calls for which this ticket was still waiting.
 pub(in crate::cluster) struct OrderTicket {
     before: Option<Before>,
     after: Option<oneshot::Sender<Option<Before>>>,

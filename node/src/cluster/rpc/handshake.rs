@@ -138,7 +138,7 @@ impl Hello {
     }
 }
 
-/// Reads a release name. Removes characters that are unsafe in logs, and all after the 32nd.
+/// Reads a release name. Removes characters that are unsafe in logs, and keeps at most 32 characters.
 fn printable<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let mut release = String::deserialize(deserializer)?;
     release.retain(|character| character.is_ascii_alphanumeric() || "+-.".contains(character));
@@ -158,7 +158,7 @@ pub(in crate::cluster) fn sanitize(octets: &[u8]) -> String {
     text.chars().filter(|character| !character.is_control()).take(limits::REFUSAL_CHARACTERS).collect()
 }
 
-/// Returns the message for both of two nodes that use the same identity.
+/// Returns the warning that is sent to each of two nodes that use the same identity.
 pub(in crate::cluster) fn rivalry(identity: Identity, other: &str) -> String {
     format!(
         "two nodes run with the identity {identity}, the other one at {other}: one data folder is a copy; stop one node, and join again with an empty data folder"

@@ -1,5 +1,6 @@
-//! Limits unauthenticated connections to the cluster port. Any client can connect and stay silent; above the
-//! limit, the source with most connections loses its oldest one. So nodes can always connect.
+//! Limits unauthenticated connections to the cluster port. Any client can connect and stay silent. Above the
+//! limit, the oldest connection of the source with the most connections is evicted, so that nodes can always
+//! connect.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;

@@ -46,7 +46,7 @@ pub struct ExchangeParts {
     pub registrar: Registrar,
     /// Answers nodes that know the cluster's secret; `None` without `cluster.secret_file`.
     pub(in crate::cluster) formation: Option<Arc<FormationServer>>,
-    /// How long a second run of a node must have been trying until it counts as a copy.
+    /// How long a second process run of a node must keep trying to connect before it counts as a duplicate.
     pub duplicate_grace: Duration,
 }
 
@@ -75,7 +75,8 @@ impl RpcServer {
 
     /// Opens the cluster port. `drain` closes it.
     pub fn listen(self: &Arc<Self>, addresses: &[SocketAddr], drain: &Drain) -> anyhow::Result<()> {
-        // No limits here: the server limits unauthenticated connections itself, and nodes not at all.
+        // The listener has no limits. The server limits unauthenticated connections itself, and does not
+        // limit the connections of nodes.
         let permits = ConnectionLimits::new(usize::MAX, usize::MAX);
         for address in addresses {
             let listener = Listener::bind(*address, TlsMode::Plain, permits.clone(), b"");
@@ -102,8 +103,8 @@ impl RpcServer {
         }
     }
 
-    /// Completes the TLS handshake and returns the connection of a node. A join request is served here, and
-    /// returns `None`.
+    /// Completes the TLS handshake and returns the connection of a node. For a join request, serves the
+    /// request and returns `None`.
     async fn accept(
         &self,
         connection: Connection,

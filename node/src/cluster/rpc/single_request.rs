@@ -1,5 +1,5 @@
-//! Serves a connection for a single HTTP/2 request, limited in time: clients without a certificate get no
-//! more.
+//! Serves a single HTTP/2 request on a connection, within a timeout. That is all that a client without a
+//! certificate may do.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use tokio_rustls::server::TlsStream;
 use super::handshake::error_chain;
 use crate::limits;
 
-/// Passes the request to `handler`, with whether it is the first one on this connection. After the response
-/// the client has [`limits::JOIN_LEAVE`] to disconnect.
+/// Passes the request to `handler`, with a flag that says whether it is the first one on this connection.
+/// After the response the client has [`limits::JOIN_LEAVE`] to disconnect.
 pub(in crate::cluster) async fn serve<H, F>(stream: TlsStream<Stream>, handler: H) -> Result<(), String>
 where
     H: Fn(Request<Incoming>, bool) -> F + Send + Sync + 'static,

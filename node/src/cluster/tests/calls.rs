@@ -219,7 +219,7 @@ async fn longest_calls_pass_beside_short_ones() {
     assert_eq!(small.expect("an answer"), "small");
 }
 
-/// Returns each request.
+/// Responds with the request itself.
 struct Echo;
 
 #[async_trait]
@@ -291,7 +291,7 @@ async fn cancelled_calls_keep_connection_open() {
     call(&caller, "\0").await.expect("an answer");
     let brief = Duration::from_millis(50);
     let ask = |number: usize| {
-        // Around the callers' timeout.
+        // The delays are close to the callers' timeout.
         let request = vec![40 + (number % 20) as u8];
         caller.call(NodeId(1), Channel::Log, request.into(), brief.into())
     };

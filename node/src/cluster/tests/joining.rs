@@ -72,7 +72,7 @@ async fn interrupted_init_does_not_create_cluster() {
     let rest = folder.bootstrap_authority_key().expect("readable").expect("there");
     ask(&realm, node.address, data.path(), Some(&token)).await.expect("the token was not spent");
     assert!(folder.bootstrap_authority_key().expect("readable").is_none());
-    // If the key exists all the same, the node does not start.
+    // If the leftover CA key is put back, the node does not start.
     folder.save_authority_key(&rest).expect("written");
     let refused = bootstrap::bootstrap(&realm.roster, &folder, &address("two.example:8426"))
         .await
@@ -259,7 +259,7 @@ async fn new_data_format_waits_for_every_listed_node() {
     };
     let stop = tokio_util::sync::CancellationToken::new();
     let following = tokio::spawn(follower.run(stop.clone()));
-    // This node is upgraded, then the other one, which then goes back.
+    // First this node is upgraded, then the other node. Finally the other node is downgraded.
     let steps = [None, Some(DataFormat::CURRENT), Some(DataFormat::FIRST)];
     for (step, reported) in steps.into_iter().enumerate() {
         if let Some(format) = reported {

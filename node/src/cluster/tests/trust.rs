@@ -141,8 +141,8 @@ async fn removed_node_is_disconnected_immediately() {
     assert_not_sent(call(&caller, "x").await, "not a node of this cluster");
 }
 
-/// A node that was removed gives up its data. A TLS alert says so, which anyone at another node's address can
-/// send before the handshake ends.
+/// A node gives up its data when a TLS alert says that it was removed. Anyone at another node's address can
+/// send that alert before the handshake ends, so such an early alert must be ignored.
 #[tokio::test]
 async fn only_known_node_reports_removal() {
     let realm = TestPki::new().await;

@@ -15,7 +15,7 @@ export function absence(address) {
   return card(t('Absence note and rules'), content);
 }
 
-/** Reads the script of the console. Another active one will be included. */
+/** Reads the console's script. If another script is active, the console's script will include it. */
 async function load(address) {
   const scripts = await get(path(['accounts', address, 'scripts']));
   const other = scripts.find((one) => one.active && one.name !== SCRIPT)?.name ?? null;

@@ -1,4 +1,4 @@
-// The aliases that lead to an account: those of administrators, and the personal ones that it creates itself.
+// The aliases that lead to an account: those that administrators have created, and the account's personal aliases.
 
 import { get, path, post, remove } from './api.js';
 import { fill, h } from './dom.js';
@@ -6,7 +6,7 @@ import { date } from './format.js';
 import { t } from './i18n.js';
 import { button, card, cardTitle, changed, choice, confirm, copy, dialog, field, pages, table } from './ui.js';
 
-/** The address of an alias, and for a personal one how long it lasts. */
+/** The address of an alias and, for a personal alias, when it expires. */
 export function aliasCell({ address, personal, expires }) {
   const life = expires ? t('Personal, until {date}', { date: date(expires) }) : t('Personal');
   return [h('span', { class: 'break' }, address), personal && h('span', { class: 'sub' }, life)];

@@ -1,6 +1,6 @@
 // Requests to the admin API, which is on the same host.
 
-/** An error response, or none at all. */
+/** An error response, or a request that got no response. */
 class ApiError extends Error {
   constructor(status, kind, message) {
     super(message);
@@ -51,7 +51,7 @@ export const put = (where, body) => request('PUT', where, body);
 export const patch = (where, body) => request('PATCH', where, body);
 export const remove = (where) => request('DELETE', where);
 
-/** Sends a request that takes long, and returns its result: the last of its lines. */
+/** Sends a request for a long operation, and returns the result from the last line of the response. */
 export async function work(method, where) {
   const text = await (await send(method, where)).text();
   const last = JSON.parse(text.trim().split('\n').pop());

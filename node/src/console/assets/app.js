@@ -5,7 +5,10 @@ import { fill, h, icon } from './dom.js';
 import { language, setLanguage, t } from './i18n.js';
 import { attempt, button, choice, field, form } from './ui.js';
 
-/** Pages by the first part of the address: title, who may open it, whether the navigation lacks it, and its module. */
+/**
+ * The pages, keyed by the first part of the URL's fragment. Each entry gives the title, who may open the page, whether
+ * it is hidden from the navigation, and its module.
+ */
 const PAGES = {
   overview: { title: () => t('Overview'), for: isServerAdmin, load: () => import('./pages/overview.js') },
   domains: { title: () => t('Domains'), for: isAdmin, load: () => import('./pages/domains.js') },
@@ -50,7 +53,7 @@ function languages() {
 
 function showLogin() {
   session = undefined;
-  // The next person at this browser may be another one.
+  // Clears the notices, because a different person may log in next at this browser.
   document.getElementById('notices').replaceChildren();
   const code = h('div');
   const submit = async ({ login, password, code: typed }) => {

@@ -1,4 +1,4 @@
-// Passwords of single programs.
+// App passwords: further passwords of an account, each for one program.
 
 import { get, path, post, remove } from './api.js';
 import { fill, h } from './dom.js';
@@ -26,7 +26,7 @@ function newPassword() {
   ];
 }
 
-/** A card with the app passwords of an account. Only the account itself can create some. */
+/** A card with the app passwords of an account. Only the account itself can create them. */
 export function appPasswords(address, isOwn) {
   const list = () => pages({
     load: () => get(path(['accounts', address, 'app-passwords'])),

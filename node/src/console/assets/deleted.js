@@ -1,4 +1,4 @@
-// Deleted messages and folders of the own account, which can be restored.
+// The deleted messages and folders that the logged-in account can restore.
 
 import { get, path, post } from './api.js';
 import { fill, h } from './dom.js';
@@ -6,7 +6,7 @@ import { ago, number } from './format.js';
 import { t } from './i18n.js';
 import { attempt, button, card, cardTitle, notice, pages, table } from './ui.js';
 
-/** A card with the folders that have deleted messages, or with these messages of one folder. */
+/** A card that lists the folders with deleted messages, or the deleted messages of one folder. */
 export function deletedMail(address) {
   const element = h('div');
   const at = (...rest) => ['accounts', address, 'deleted', ...rest];

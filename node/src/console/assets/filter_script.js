@@ -37,7 +37,7 @@ export function write({ note, rules, include }) {
   return `${lines.join('\r\n')}\r\n`;
 }
 
-/** Reads what [`write`] has written; nothing for a script of another program. */
+/** Parses a script that [`write`] has written. Returns nothing for a script of another program. */
 export function read(text) {
   if (!text.startsWith(HEAD)) return undefined;
   try {

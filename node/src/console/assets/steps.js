@@ -6,7 +6,7 @@ import { time } from './format.js';
 import { t } from './i18n.js';
 import { badge, card, pages } from './ui.js';
 
-/** Colour and name of each step. Further ones are shown as the server names them. */
+/** Colour and label of each step. Other steps are shown with the name that the server gives them. */
 const STEPS = () => ({
   accepted: ['', t('Accepted')],
   refused: ['bad', t('Refused')],

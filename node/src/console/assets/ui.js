@@ -34,7 +34,7 @@ export function searchInput(search, attributes) {
   return input;
 }
 
-/** The title of a card with a search in its list, and a button. */
+/** The title of a card, with a button and a field that searches the card's list. */
 export function searchTitle(text, search, action) {
   const label = t('Search in: {list}', { list: text });
   return cardTitle(text, [searchInput(search, { placeholder: t('Search'), 'aria-label': label }), action]);
@@ -83,7 +83,7 @@ export function notice(text) {
   setTimeout(() => element.remove(), 6000);
 }
 
-/** Says what a change has done; in a cluster also where it does not apply yet. */
+/** Shows a notice about a change. In a cluster it also says which nodes have not applied the change yet. */
 export function changed(text, answer) {
   const pending = answer?.in_force?.not_yet ?? [];
   notice(pending.length ? `${text} ${t('Not yet applied on nodes: {nodes}', { nodes: pending.map((one) => one.node).join(', ') })}` : text);
@@ -147,7 +147,7 @@ export function dialog({ title, content, submit, label, kind, isResult = false }
   return element;
 }
 
-/** Asks before something that cannot be undone. With `word` the person must type it. */
+/** Asks for confirmation of an action that cannot be undone. If `word` is given, the user must type that word. */
 export function confirm({ title, text, label, word, submit }) {
   const input = word && h('input', { name: 'word', autocomplete: 'off', required: true });
   const content = [h('p', {}, text), input && field(t('Type {word} to confirm', { word }), input)];

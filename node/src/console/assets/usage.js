@@ -1,4 +1,4 @@
-// How an account is doing: its storage, and whether it can log in.
+// The state of an account: its storage, and whether it can log in.
 
 import { h } from './dom.js';
 import { size } from './format.js';

@@ -1,4 +1,4 @@
-// Chinese texts of the console, by their English ones.
+// Chinese texts of the console, keyed by the English texts.
 
 export const chinese = {
   'A new name: other servers look for the key under it': '新的名称：其他服务器按此名称查找密钥',

@@ -179,7 +179,8 @@ pub(in crate::http) async fn update(
     Ok(Marked(mail_access, Tagged::new(&*account, admin.changed(AccountView::from(&account)).await)))
 }
 
-/// Returns the field of a change that lets its author read the mail of the account, if it has one.
+/// Returns the name of a field in `change` that would let the caller read the account's mail, if there is
+/// such a field.
 fn opening_field(change: &AccountChange, account: &Account) -> Option<&'static str> {
     let is_known =
         |target: &Address| account.forward.iter().any(|known| known.lookup_key() == target.lookup_key());
@@ -215,8 +216,9 @@ pub(in crate::http) async fn delete(
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Fails if the account is under a legal hold. The directory checks its own mark again when it deletes the account, but a
-/// hold that an older release has set has none.
+/// Fails if the account is under a legal hold. The directory has its own mark for holds, and checks it when
+/// it deletes the account. This check is still needed, because a hold that an older release has set lacks
+/// that mark.
 pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
     match admin.mail.hold(account.id).await? {
         Some(_) => Err(held_error(&account.address).into()),

@@ -18,8 +18,8 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{AccountDetails, AccountQuery, AccountView, Page};
 use crate::limits;
 
-/// Lists accounts with their storage use, those of one domain by name, others by age. A search ends a page early after
-/// many accounts that do not match.
+/// Lists accounts with their storage use. A list of one domain without a search text is sorted by name, any
+/// other list by age. A search ends a page early after many accounts that do not match.
 pub(in crate::http) async fn search(
     admin: Context,
     caller: Caller,
@@ -54,7 +54,7 @@ fn is_in(account: &Account, domain: Option<DomainId>, caller: &Caller) -> bool {
     domain.is_none_or(|domain| account.domain == domain) && caller.administers(account.domain)
 }
 
-/// Reads accounts by their id until there are enough.
+/// Reads accounts in the order of their ids until the page is full.
 async fn scan(
     admin: &ApiState,
     mut after: Option<AccountId>,

@@ -1,4 +1,4 @@
-//! Handlers for the passwords of single programs.
+//! Handlers for app passwords.
 
 use std::time::Duration;
 

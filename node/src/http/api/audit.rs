@@ -13,8 +13,9 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{AuditQuery, AuditValueView, AuditView, Page};
 use crate::limits;
 
-/// Lists changes, the newest first. Administrators of domains see those that affect their domains, other accounts those
-/// that affect themselves. Pages may be short or empty; the last one has no `next`.
+/// Lists changes, the newest first. Administrators of domains see the changes that affect their domains.
+/// Other accounts see the changes that affect themselves. Pages may be short or empty; the last one has no
+/// `next`.
 pub(in crate::http) async fn search(
     admin: Context,
     caller: Caller,
@@ -26,7 +27,7 @@ pub(in crate::http) async fn search(
     let AuditQuery { actor, object, since, until, after, limit } = query.0;
     let own = caller.signed_in().filter(|_| !caller.is_admin());
     let object = object.or_else(|| own.map(|signed_in| signed_in.account.address.to_string()));
-    // The search follows the first term, so the rarer one comes first.
+    // The search scans the index of the first term, so the rarer term comes first.
     let terms = [object.map(Term::Object), actor.map(Term::Actor)].into_iter().flatten().collect();
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let limit = limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).clamp(1, limits::ADMIN_TRACE_ITEMS);
@@ -41,7 +42,7 @@ pub(in crate::http) async fn search(
                     }
                 }
             }
-            // Deleted since the search.
+            // The entry was deleted after the search had found it.
             Err(Error::NotFound(_)) => {}
             Err(error) => return Err(error.into()),
         }
@@ -58,7 +59,7 @@ async fn is_visible(
     if caller.is_server_admin() {
         return Ok(true);
     }
-    // The reason of a legal hold is confidential, also from administrators of the domain.
+    // The reason for a legal hold is confidential, so even administrators of the domain do not see the entry.
     if entry.action.ends_with(" /accounts/{address}/hold") {
         return Ok(false);
     }

@@ -118,7 +118,8 @@ pub(in crate::http) async fn restore(
     caller: Caller,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Lines<RestoredView>> {
-    // The caller may have created an account at the address of a deleted one.
+    // A restore can expose mail: the caller may have created an account at the address of a deleted account,
+    // and would receive that account's mail.
     caller.require_mail_access()?;
     let backups = service(&admin)?;
     let RestoreQuery { account, folder, message_id, at, into } = query.0;

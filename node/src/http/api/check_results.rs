@@ -97,7 +97,7 @@ pub(in crate::http) async fn accepted(
     Ok(Json(Page { items: all.into_iter().take(limit).map(view).collect(), next }))
 }
 
-/// Accepts a finding. It need not be stored: the command line has findings of its own.
+/// Accepts a finding. The finding need not be stored, because the command line also runs checks itself.
 pub(in crate::http) async fn accept(
     admin: Context,
     given: ApiJson<AcceptanceView>,

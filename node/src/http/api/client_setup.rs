@@ -24,7 +24,7 @@ pub(in crate::http) async fn show(
 ) -> ApiResult<Json<ClientSetupView>> {
     let address = load_or_404(&admin, &address.0).await?.address.clone();
     let servers = &admin.client_setup.servers;
-    // On the public port the browser has shown which name and port lead there.
+    // On the public port, the `Host` header shows a name and port at which clients reach this server.
     let requested = headers.get(header::HOST).filter(|_| entrance == Entrance::Public);
     let requested = requested.and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let host = requested.map_or_else(|| servers.host_name.to_string(), |host| host.to_string());

@@ -27,7 +27,7 @@ pub(in crate::http) async fn create_token(
     caller: Caller,
     given: ApiJson<NewTokenView>,
 ) -> ApiResult<Json<TokenView>> {
-    // A node that joins gets the key of all mail.
+    // A node that joins receives the cluster key, which decrypts all mail.
     caller.require_mail_access()?;
     let membership = membership(&admin)?;
     let NewTokenView { uses, lifetime_seconds } = given.0;

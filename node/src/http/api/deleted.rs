@@ -101,7 +101,8 @@ pub(in crate::http) async fn restore(
     Ok(Json(UndeletedView { restored, mailbox, next }))
 }
 
-/// Returns the mailbox with this name. A new one is subscribed, since many programs show no others.
+/// Returns the mailbox with this name, and creates it if necessary. A new mailbox is subscribed, because many
+/// mail programs show only subscribed mailboxes.
 async fn find_or_create(admin: &ApiState, account: AccountId, name: &MailboxName) -> ApiResult<MailboxId> {
     match admin.mail.mailbox(account, name).await {
         Err(Error::NotFound(_)) => {}

@@ -63,8 +63,8 @@ pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResu
         records.push(record(format!("_mta-sts.{}", name.0), "TXT", text));
         records.push(record(format!("mta-sts.{}", name.0), "CNAME", format!("{}.", hosts.primary[0])));
     }
-    // Reports have no envelope sender, so that SPF looks at the host name (RFC 7208 §2.4). A host name that is
-    // a domain of its own has its record there.
+    // Delivery reports have no envelope sender, so SPF checks the host name instead (RFC 7208 §2.4). If the
+    // host name is itself a domain of this installation, that domain's records already include SPF.
     if admin.directory.domain(&admin.host_name).await?.is_none() {
         records.push(record(admin.host_name.to_string(), "TXT", spf("a", &admin.public_addresses)));
     }
@@ -95,8 +95,9 @@ fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl 
     open.iter().map(srv)
 }
 
-/// Returns the records of a domain with its mailboxes on another server. That server can be in the MX records too,
-/// with a preference of 10, and its operator knows which servers send the domain's mail.
+/// Returns the records of a domain that has its mailboxes on another server. The preferences leave room to
+/// list that server with preference 10. There is no SPF record, because only the operator of that server
+/// knows which servers send the domain's mail.
 fn relay_records(name: &DomainName, hosts: &MailHosts) -> Vec<DnsRecord> {
     let mx = |preference, host| record(name.to_string(), "MX", format!("{preference} {host}."));
     let primary = hosts.primary.iter().map(|host| mx(20, host));
@@ -115,8 +116,8 @@ fn spf(mechanism: &str, addresses: &[Network]) -> String {
     format!("v=spf1 {mechanism} {}-all", addresses.collect::<String>())
 }
 
-/// Returns the records by which mail programs find their settings: two for Thunderbird and Outlook, and one for
-/// Outlook where the certificate lacks these names.
+/// Returns the records by which mail programs find their settings: a CNAME each for Thunderbird and Outlook,
+/// and an SRV record that Outlook uses if the certificate lacks these names.
 fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
     [
         record(format!("autoconfig.{name}"), "CNAME", format!("{host}.")),

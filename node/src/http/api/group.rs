@@ -96,7 +96,7 @@ pub(in crate::http) async fn update(
         group.send_as = send_as.unwrap_or(group.send_as);
     };
     let group = match admin.directory.only_if(if_match.0).update_group(&address.0, apply).await {
-        // The name is checked above.
+        // The name was checked above, so the error must concern the owners.
         refused @ Err(Error::Invalid(_)) => refused.in_field("owners")?,
         changed => changed?,
     };

@@ -6,7 +6,7 @@ use sterna_storage::limits::DIRECTORY_PAGE_ITEMS;
 
 use crate::limits;
 
-/// A text to search for, in any case. An empty one is found everywhere.
+/// A text to search for, ignoring case. An empty text matches everything.
 pub(super) struct SearchText(String);
 
 impl SearchText {
@@ -23,8 +23,9 @@ impl SearchText {
     }
 }
 
-/// Returns a page of the items that `is_selected` accepts. `read` returns a page of all items for `after` and a limit,
-/// `cursor` the `after` of an item. The page ends early after many items that are not selected.
+/// Returns a page of the items that `is_selected` accepts. `read` returns a page of unfiltered items, given
+/// `after` and a limit. `cursor` returns the value of `after` that continues behind an item. The page ends
+/// early after many items that are not selected.
 pub(super) async fn select<T, F>(
     (mut after, limit): (Option<String>, Option<usize>),
     read: impl Fn(Option<String>, usize) -> F,
@@ -35,7 +36,7 @@ where
     F: Future<Output = Result<Page<T>>>,
 {
     let limit = limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
-    // If all are selected, the first batch is the page.
+    // The first batch has the size of a page, so one read suffices if all items are selected.
     let (mut items, mut batch) = (Vec::new(), limit);
     for _ in 0..limits::ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
         let page = read(after, batch).await?;

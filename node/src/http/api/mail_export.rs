@@ -29,7 +29,7 @@ pub(in crate::http) struct ExportQuery {
     after: u32,
 }
 
-/// Streams the messages, lowest UID first: for each a line of JSON, then its text.
+/// Streams the messages, lowest UID first. Each message is a line of JSON, followed by the message's text.
 pub(in crate::http) async fn messages(
     admin: Context,
     path: ApiPath<(Address, u64)>,
@@ -60,7 +60,7 @@ pub(super) fn response(
     Messages((headers, Body::from_stream(octets)).into_response())
 }
 
-/// Returns one message. If it cannot be read, its line says why.
+/// Returns one message. If it cannot be read, its line of JSON gives the reason.
 async fn message(admin: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
     let opened = match admin.mail.read(record).await {
         Ok(reader) => body_stream::begin(&reader, 0..reader.len(), &admin.budget).await,

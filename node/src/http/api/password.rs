@@ -15,7 +15,7 @@ use crate::http::session::password_mark;
 use crate::http::state::Context;
 use crate::http::types::{Empty, PasswordChange, WithPropagation};
 
-/// Changes the password of an account after checking the current one. Ends all its other sessions.
+/// Changes the password of an account after checking the current one. Ends all other sessions of the account.
 pub(in crate::http) async fn change(
     admin: Context,
     caller: Caller,

@@ -51,8 +51,9 @@ pub(in crate::http) async fn create(
     Ok(Created(admin.changed(PersonalAliasView::from(alias)).await))
 }
 
-/// Returns the name with a random part. With a free choice an account could get the mail of a former colleague, of the
-/// catch-all, or of `admin@`, to which certificate authorities send their challenges.
+/// Returns `name` with a random suffix. If accounts could choose any address, they could take the mail of a
+/// former colleague, of the catch-all, or of `admin@`, to which certificate authorities send their
+/// challenges.
 fn local_part(name: &str) -> ApiResult<String> {
     let most = limits::PERSONAL_ALIAS_NAME_OCTETS;
     if name.len() > most || !name.bytes().all(|octet| octet.is_ascii_alphanumeric()) {

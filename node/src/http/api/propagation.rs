@@ -1,4 +1,4 @@
-//! Adds to the reply to a directory change on how many of the cluster's nodes it is applied.
+//! Extends the reply to a directory change with the number of nodes that have applied the change.
 
 use std::time::Instant;
 

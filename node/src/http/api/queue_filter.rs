@@ -170,8 +170,9 @@ async fn redirect_one(
     Ok(())
 }
 
-/// Returns whether the message was changed: it may have been delivered meanwhile, a held one cannot be retried, and an
-/// active one cannot be redirected.
+/// Applies the change to one message, and returns whether the message was changed. It is not changed if it
+/// has been delivered meanwhile, if a held message is to be retried, or if an active message is to be
+/// redirected.
 async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
     let changed = match change {
         Change::Action(action) => queue::carry_out(admin, *action, id).await,

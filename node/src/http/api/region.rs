@@ -86,7 +86,7 @@ pub(in crate::http) async fn held(
     queue::page_of(backup(&state)?.store().queue(), query.0).await
 }
 
-/// Hands over a message again that the primary region has refused.
+/// Retries the hand-over of a message that the primary region has refused.
 pub(in crate::http) async fn retry(
     State(state): State<RegionState>,
     id: ApiPath<String>,

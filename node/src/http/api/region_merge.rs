@@ -27,7 +27,7 @@ pub(in crate::http) struct MergeQuery {
     dry_run: bool,
 }
 
-/// Adds what a former primary region has accepted alone.
+/// Adds the mail that only the former primary region has accepted.
 pub(in crate::http) async fn run(admin: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
     let merge = admin.merge.clone();
     let merge = merge.ok_or_else(|| ApiError::invalid("this node is in no primary region of a cluster"))?;
@@ -57,7 +57,7 @@ fn view(report: MergeReport) -> MergeView {
             messages: counts,
         }
     });
-    // Those that need attention first.
+    // Mailboxes with failed messages come first, because the list is truncated.
     let mut mailboxes: Vec<_> = mailboxes.collect();
     mailboxes.sort_by_key(|mailbox| mailbox.messages.failed == 0);
     mailboxes.truncate(MERGED_ITEMS_LISTED);

@@ -79,7 +79,8 @@ pub(in crate::http) async fn store(
     Ok(Marked(mail_access, admin.changed(Empty {}).await))
 }
 
-/// Administrators of domains cannot read the mail of others, so their scripts must not send it elsewhere.
+/// Stores a script of a domain. Administrators of domains may not read the mail of other accounts, so their
+/// scripts must not send that mail elsewhere.
 pub(in crate::http) async fn store_of_domain(
     admin: Context,
     caller: Caller,

@@ -10,7 +10,7 @@ use crate::http::extract::ApiPath;
 use crate::http::state::Context;
 use crate::http::types::{Empty, IndexingView, MailboxIndexView, Page};
 
-/// Maximum mailboxes that are counted.
+/// Maximum number of mailboxes that are counted.
 const COUNTED: usize = 10_000;
 
 /// Returns how many mailboxes wait to be indexed.

@@ -45,7 +45,7 @@ pub(in crate::http) async fn create(
     Ok(Created(Json(NewSecondFactorReply { secret: totp::secret_text(&secret), uri, image })))
 }
 
-/// Turns the second factor on, after the app has shown a right code.
+/// Turns the second factor on, if the request contains a correct code from the app.
 pub(in crate::http) async fn confirm(
     admin: Context,
     address: ApiPath<Address>,
@@ -63,8 +63,8 @@ pub(in crate::http) async fn confirm(
     Ok(Json(RecoveryCodesReply { recovery_codes }))
 }
 
-/// Removes the second factor. The account itself needs a code for it, so that nobody else does this at an open browser;
-/// an administrator removes it after the loss of a phone.
+/// Removes the second factor. The account itself must give a code, so that another person cannot remove it at
+/// an unattended browser. An administrator needs no code, and can remove it after the loss of a phone.
 pub(in crate::http) async fn remove(
     admin: Context,
     caller: Caller,

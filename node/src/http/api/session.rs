@@ -98,7 +98,7 @@ fn may_log_in_without_tls(admin: &ApiState, peer: IpAddr) -> bool {
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
 }
 
-/// Returns whether the browser has used HTTPS, so that it must not send the cookie without.
+/// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
 fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
     let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
     entrance == Entrance::Public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))

@@ -25,11 +25,12 @@ pub(in crate::http) async fn search(
     let TraceQuery { sender, recipient, message_id, since, until, after, limit } = query.0;
     let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
     let address = |text: String| text.trim().trim_start_matches('@').to_owned();
-    // An account without a role sees only its own mail, so a search without any term is for mail to it.
+    // An account without a role sees only its own mail, so its search without any term defaults to the mail
+    // that it received.
     let has_term = sender.is_some() || recipient.is_some() || message_id.is_some();
     let own = caller.signed_in().filter(|_| !caller.is_admin() && !has_term);
     let recipient = recipient.or_else(|| own.map(|signed_in| signed_in.account.address.to_string()));
-    // The search follows the first term, so the rarest comes first.
+    // The search scans the index of the first term, so the rarest term comes first.
     let terms = [
         message_id.map(|id| Term::MessageId(bare(id))),
         recipient.map(|text| Term::Recipient(address(text))),
@@ -44,7 +45,7 @@ pub(in crate::http) async fn search(
     for id in found.messages {
         match admin.trace.steps(id).await {
             Ok(steps) => items.extend(scope.visible(view(id, steps, &mut names).await?).await?),
-            // Deleted since the search.
+            // The trace was deleted after the search had found it.
             Err(Error::NotFound(_)) => {}
             Err(error) => return Err(error.into()),
         }

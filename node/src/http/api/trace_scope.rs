@@ -23,13 +23,15 @@ impl<'a> TraceScope<'a> {
         Self { admin, caller, known: HashMap::new() }
     }
 
-    /// Returns what the caller may see of the message; `None` if nothing concerns it.
+    /// Returns the parts of the trace that the caller may see; `None` if the message does not concern the
+    /// caller.
     pub(super) async fn visible(&mut self, message: TraceView) -> Result<Option<TraceView>> {
         if self.caller.is_server_admin() {
             return Ok(Some(message));
         }
         for step in &message.steps {
-            // Of its own mail a sender sees everything. The sender's address alone may be forged.
+            // A sender sees the whole trace of its own mail. The sender is identified by the login, because
+            // the sender address may be forged.
             if let Some(login) = step.details.get("login")
                 && self.includes(login).await?
             {

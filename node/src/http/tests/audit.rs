@@ -35,7 +35,7 @@ async fn audit_log_has_old_and_new_values_without_secrets() {
     let created = entries(&all).into_iter().filter(|(action, _)| action == "POST /accounts").count();
     assert_eq!(created, 4, "{all}");
 
-    // Each sees what concerns it. The user's session has ended with the new password.
+    // Each caller sees only the entries that concern it. The password change has ended the user's session.
     let objects = async |session: &Session| {
         let (status, found) = server.call_as(session, Method::GET, "/audit", Value::Null).await;
         assert_eq!(status, StatusCode::OK, "{found}");

@@ -53,7 +53,8 @@ async fn owner_sees_each_use_of_right() {
     let server = Server::with_roles().await;
     server.ok(Method::POST, "/alias-domains", json!({ "name": "old.example", "target": "a.example" })).await;
     let (admin, user) = (server.log_in("admin@a.example").await, server.log_in("user@a.example").await);
-    // Neither another name of the domain nor another media type hides it.
+    // The use of the right is recorded even if the request has a domain alias in its path, or another media
+    // type.
     let headers =
         [("Cookie", &*admin.cookie), ("X-CSRF-Token", &*admin.csrf), ("Content-Type", "application/x+json")];
     let change = json!({ "temporary_password": PASSWORD }).to_string();

@@ -254,7 +254,8 @@ async fn each_route_requires_its_role() {
                 }
                 _ => is_root,
             };
-            // A body that no route accepts, and ids that do not exist: only the check of the role counts.
+            // The body and the ids are invalid for every route, so the test sees only the result of the role
+            // check.
             let path = route.path.replace("{address}", address).replace("{selector}", "none");
             let is_script = path.starts_with("/accounts/") && path.contains("/scripts/");
             let path = path.replace("{name}", if is_script { "none" } else { domain });
@@ -375,7 +376,8 @@ async fn domain_administrator_stays_in_own_domain() {
     let path = format!("{domain}/scripts/main");
     done(call(Method::PUT, &path, script("require \"fileinto\"; fileinto \"Junk\";")).await);
     done(call(Method::PATCH, &format!("{domain}/active-scripts"), json!({ "before": "main" })).await);
-    // It cannot read the mail of others, so its script must not send it on.
+    // An administrator of a domain may not read the mail of others, so its script must not redirect that
+    // mail.
     let redirect = "redirect \"admin@a.example\";";
     let (status, answer) = call(Method::PUT, &path, script(redirect)).await;
     assert_eq!(status, StatusCode::BAD_REQUEST, "{answer}");

@@ -39,7 +39,7 @@ function checks(name) {
   return card(cardTitle(t('State'), button(t('Check again'), run, 'plain')), content);
 }
 
-/** The records to publish, each in fields and all as a zone file. */
+/** The records to publish, shown one by one in fields, and together as a zone file. */
 function dns(records) {
   if (!Array.isArray(records)) return card(t('DNS records'), h('p', { class: 'body' }, records.message));
   const quoted = (record) => (record.type === 'TXT' ? (record.value.match(/.{1,250}/g) ?? ['']).map((part) => `"${part}"`).join(' ') : record.value);

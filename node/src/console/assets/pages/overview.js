@@ -6,7 +6,7 @@ import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
 import { badge, card, cardTitle, findings, head } from '../ui.js';
 
-/** Domains whose DNS records are checked without being asked for. */
+/** Number of domains for which the DNS records are checked automatically. */
 const CHECKED = 5;
 
 export async function show() {
@@ -20,7 +20,7 @@ export async function show() {
   return [head(t('Overview')), tiles(counts, bodies, cluster), h('div', { class: 'columns' }, server(), zones(domains))];
 }
 
-/** What the server says of itself, and how others reach its mail hosts. The latter may take some seconds. */
+/** The server's findings about itself and about its mail hosts. Checking the mail hosts may take some seconds. */
 function server() {
   const content = h('p', { class: 'body muted' }, t('Checking'));
   get('checks')

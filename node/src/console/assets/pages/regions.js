@@ -1,4 +1,4 @@
-// Regions of a cluster, and on a node of a backup region its state and the mail that it holds.
+// The regions of a cluster. On a node of a backup region, also the state of that region and the mail that it holds.
 
 import { get, path, post, remove } from '../api.js';
 import { fill, h } from '../dom.js';
