@@ -22,16 +22,16 @@ pub struct BackupMx {
 pub(super) struct Inner {
     pub(super) store: HoldingStore,
     pub(super) primary: Primary,
-    /// Limits the memory of held messages that are read.
+    /// Limits the memory for held messages that are read back from the store.
     pub(super) budget: MemoryBudget,
     pub(super) drain: Drain,
     pub(super) in_progress: HandOvers,
-    /// Wakes the hand-over of held messages.
+    /// Wakes the task that hands over held messages.
     pub(super) held: Notify,
 }
 
 impl BackupMx {
-    /// Hand-overs that continue after the reply run as tasks of `drain`.
+    /// Creates a backup MX. Hand-overs that continue after the SMTP reply run as tasks of `drain`.
     pub fn new(store: HoldingStore, primary: Primary, budget: MemoryBudget, drain: Drain) -> Self {
         let (in_progress, held) = (HandOvers::default(), Notify::new());
         Self { inner: Arc::new(Inner { store, primary, budget, drain, in_progress, held }) }
@@ -52,15 +52,17 @@ impl BackupMx {
         self.inner.store.queue().now()
     }
 
-    /// Hands over a message again that the primary region has refused. `NotFound` if there is no such message.
+    /// Retries the hand-over of a message that the primary region has refused. Fails with `NotFound` if there
+    /// is no such message.
     pub async fn retry(&self, id: QueueId) -> Result<()> {
         self.inner.store.queue().release(id).await?;
         self.inner.held.notify_one();
         Ok(())
     }
 
-    /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`. While the
-    /// primary region answers, it has the message too by then: the loss of this machine loses no mail.
+    /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`. If
+    /// the primary region is available, this call also waits for the hand-over (up to a timeout), so that the
+    /// loss of this machine loses no mail.
     pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
         let AcceptRequest { id, envelope, message, memory, .. } = arrival;
         if envelope.recipients.is_empty() {
@@ -69,7 +71,8 @@ impl BackupMx {
         let turn = self.inner.in_progress.begin(id);
         let turn = turn.ok_or_else(|| Error::Exists(format!("queue id {id}").into()))?;
         let entry = self.inner.store.put(id, &envelope, &message).await?;
-        // Here 250 becomes a promise: the message is durable in this region, and leaves it only to the primary.
+        // Here 250 becomes a promise: the message is durable in this region, and stays here until the primary
+        // region has it.
         if !self.inner.primary.is_available() {
             drop(turn);
             self.inner.held.notify_one();
@@ -86,7 +89,8 @@ impl BackupMx {
             let _ = done.send(());
         });
         if tokio::time::timeout(limits::HAND_OVER_REPLY_TIMEOUT, is_done).await.is_err() {
-            // The commit continues, and may take a minute to fail. Later messages need not wait for theirs.
+            // The commit continues, and may take a minute to fail. A probe detects an outage sooner, so that
+            // later messages do not wait for their hand-over as well.
             let primary = self.inner.primary.clone();
             self.inner.drain.spawn(async move {
                 primary.probe().await;

@@ -1,5 +1,5 @@
-//! Merges the queue of a former primary region: what it had accepted alone and not delivered. From there on it is queued
-//! mail of this installation.
+//! Merges the queue of a former primary region: the messages that only that region had accepted and that it
+//! had not delivered yet. After the merge they are ordinary queued mail of this installation.
 
 use sterna_storage::kv::record::Record as _;
 use sterna_storage::queue::{Entry, Queue};
@@ -11,19 +11,20 @@ use crate::deliver::Envelope;
 use crate::deliver::envelope::{DeliveryTarget, RecipientState, local_operation};
 use crate::limits;
 
-/// What became of the queued messages.
+/// Result of the merge: the number of queued messages for each outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MergedQueue {
-    /// Messages that were added to the queue, or would be.
+    /// Messages that were added to the queue, or that would be added if this were not a dry run.
     pub new: u64,
-    /// Messages that this installation has or had in its queue, or that were delivered there.
+    /// Messages that this installation has or had in its queue, or that the former primary region has
+    /// delivered.
     pub known: u64,
     /// Messages that cannot be read.
     pub failed: u64,
 }
 
-/// Adds what `former` alone has queued to the queue of `here`, which uses `queue`. Can be repeated. `is_dry_run`: counts
-/// only.
+/// Adds the messages that only `former` has queued to the queue of `here`; `queue` must be that queue. The
+/// call is idempotent. With `is_dry_run` it only counts the messages.
 pub async fn merge_queue(
     former: &FormerPrimary,
     (here, queue): (&Primary, &Queue),
@@ -67,7 +68,7 @@ async fn merge_entry(
     for position in 0..envelope.recipients.len() {
         let recipient = &envelope.recipients[position];
         let DeliveryTarget::Local { account, .. } = recipient.target else { continue };
-        // The node may have stopped between the delivery and the change of the entry.
+        // The node may have stopped after it delivered the copy and before it updated the entry.
         if !recipient.is_final() && former.has_done(local_operation(entry.id, account)).await? {
             envelope.finish_recipient(position, RecipientState::Delivered);
         }
@@ -75,7 +76,7 @@ async fn merge_entry(
     if envelope.is_done() {
         return Ok(false);
     }
-    // Senders elsewhere get no report so late, but own users do (invariant I7).
+    // External senders get no DSN after such a long delay, but local users do (invariant I7).
     envelope.was_held |= envelope.origin.account.is_none();
     if !is_dry_run {
         let message = former.queued_message(entry).await?;

@@ -1,5 +1,6 @@
-//! Hands held messages over to the primary region, oldest first. Each of them can be repeated after a crash at any
-//! point: the primary adds it once, and it is deleted here afterwards.
+//! Hands held messages over to the primary region, oldest first. A hand-over can be repeated after a crash at
+//! any point: the primary region adds each message only once, and the message is deleted here only
+//! afterwards.
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -13,7 +14,8 @@ use crate::net::Drain;
 use crate::{limits, metrics};
 
 impl BackupMx {
-    /// Hands over what is held, and probes the primary region while it does not answer, until shutdown starts.
+    /// Hands over held messages until shutdown starts. While the primary region is unavailable, probes it
+    /// instead.
     pub async fn run(self, drain: Drain) {
         tokio::select! {
             () = drain.started() => {}
@@ -48,8 +50,8 @@ impl BackupMx {
         }
     }
 
-    /// Hands over all messages that the store holds now, and returns their number. Stops at the first error that
-    /// concerns the later ones too.
+    /// Hands over all messages that the store holds now, and returns their number. Stops at the first error
+    /// that would affect the remaining messages too.
     async fn hand_over_held(&self) -> Result<u64> {
         let (mut after, mut count, mut postponed) = (None, 0, 0);
         loop {
@@ -57,7 +59,8 @@ impl BackupMx {
             let Some(last) = page.last() else { return Ok(count) };
             after = Some(last.id);
             let due = page.into_iter().filter(|entry| !entry.held);
-            // Started in this order; the primary region sets the rate by its answers.
+            // Hand-overs start in this order. Their concurrency is limited, so the response time of the
+            // primary region sets the rate.
             let mut results = stream::iter(due)
                 .map(|entry| async move { self.hand_over_stored(&entry).await })
                 .buffered(limits::HAND_OVERS_PARALLEL);
@@ -73,7 +76,7 @@ impl BackupMx {
         }
     }
 
-    /// Returns whether the message was handed over here.
+    /// Hands over a held message, and returns whether this call did so.
     async fn hand_over_stored(&self, entry: &Entry) -> Result<bool> {
         let Some(_turn) = self.inner.in_progress.begin(entry.id) else { return Ok(false) };
         if self.inner.in_progress.is_complete(entry.body) {
@@ -91,14 +94,15 @@ impl BackupMx {
         };
         let outcome = match read.await {
             Ok((envelope, message)) => self.commit(entry, envelope, &message).await,
-            // Another message may have taken its place, or an operator has deleted it.
+            // The message is gone: an operator has deleted it, or another message has taken its queue id.
             Err(Error::NotFound(_)) => return Ok(false),
             Err(error) => Err(error),
         };
         self.end(entry, outcome).await
     }
 
-    /// Hands over a message that was just accepted, and returns whether that succeeded. If not, it is held.
+    /// Hands over a message that was just accepted, and returns whether that succeeded. If it failed, the
+    /// message stays in the holding store.
     pub(super) async fn hand_over(&self, entry: &Entry, envelope: Envelope, message: &Bytes) -> bool {
         let outcome = self.commit(entry, envelope, message).await;
         match self.end(entry, outcome).await {
@@ -118,8 +122,8 @@ impl BackupMx {
         committed
     }
 
-    /// Removes the message if the primary region has it, and returns whether it does. Sets it aside if its hand-over
-    /// can never succeed.
+    /// Finishes a hand-over, and returns whether the primary region has the message. If so, the message is
+    /// deleted here. After a permanent error it is set aside for the operator.
     async fn end(&self, entry: &Entry, outcome: Result<()>) -> Result<bool> {
         let id = entry.id;
         match outcome {
@@ -135,8 +139,8 @@ impl BackupMx {
         }
     }
 
-    /// Deletes a message that the primary region has, or does so later if the disk is full: the hand-over of the others
-    /// must not wait for that.
+    /// Deletes a message that the primary region has. If the disk is full, the deletion is postponed, so that
+    /// it does not block the hand-over of other messages.
     async fn delete(&self, entry: &Entry) -> Result<()> {
         let deleted = self.inner.store.remove(entry.id).await;
         let is_postponed = matches!(deleted, Err(Error::DiskFull(_)));
@@ -145,7 +149,8 @@ impl BackupMx {
     }
 }
 
-/// Whether the primary region has no space for this message now. It may have for shorter ones.
+/// Returns whether the error means that the primary region has no space for this message now. Shorter
+/// messages may still fit.
 fn is_postponed(error: &Error) -> bool {
     matches!(error, Error::DiskFull(_) | Error::Overloaded(_))
 }

@@ -1,5 +1,5 @@
-//! Messages that a backup region has accepted and the primary region does not have yet. A database of its own
-//! holds them, in the form of a queue that no queue worker reads.
+//! Messages that a backup region has accepted and the primary region does not have yet. They are kept in a
+//! separate database, in the form of a queue that no queue worker reads.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use sterna_storage::{Error, Result};
 
 use crate::deliver::Envelope;
 
-/// Held bodies are encrypted with one key of this store: those of the domains are in the primary region. No
-/// domain has this id.
+/// Id of the key that encrypts all held bodies. The domains' keys cannot be used, because they are stored in
+/// the primary region. No domain has this id.
 const HOLDING_KEY: DomainId = DomainId(0);
 
 /// The holding store. Cheap to clone.
@@ -29,14 +29,14 @@ pub struct HoldingStore {
 pub struct HeldCounts {
     /// All messages.
     pub messages: u64,
-    /// Those among them that the primary region has refused: they need an operator.
+    /// Messages that the primary region has refused. They are included in `messages`, and need an operator.
     pub refused: u64,
-    /// Age of the oldest one.
+    /// Age of the oldest message.
     pub oldest: Duration,
 }
 
 impl HoldingStore {
-    /// Uses a database that contains nothing else, with its bodies and its queue.
+    /// Creates the store from a dedicated database and that database's body store and queue.
     pub fn new(database: Database, bodies: BodyStore, queue: Queue) -> Self {
         Self { database, bodies, queue }
     }
@@ -56,8 +56,8 @@ impl HoldingStore {
         &self.queue
     }
 
-    /// Stores a message durably. `Exists` if another one has this id. After `CommitUnknown` it may be stored;
-    /// after any other error it is not.
+    /// Stores a message durably. Fails with `Exists` if another message has this id. After `CommitUnknown`
+    /// the message may have been stored; after any other error it was not.
     pub(super) async fn put(&self, id: QueueId, envelope: &Envelope, message: &Bytes) -> Result<Entry> {
         let payload = envelope.new_payload()?;
         let staged = self.bodies.write(HOLDING_KEY, message).await?;
@@ -73,7 +73,8 @@ impl HoldingStore {
         }
     }
 
-    /// Returns messages behind `after`, oldest first; none only at the end.
+    /// Returns the messages that follow `after`, oldest first. The result is empty only at the end of the
+    /// queue.
     pub(super) async fn page(&self, after: Option<QueueId>, limit: usize) -> Result<Vec<Entry>> {
         let listed = self.queue.list(after, limit).await?;
         Ok(listed.into_iter().map(|listed| listed.entry).collect())

@@ -1,5 +1,6 @@
-//! Keeps two tasks from handing over the same message at the same time, and each message from being sent again while the
-//! full disk keeps it from being deleted.
+//! Tracks hand-overs, so that two tasks never hand over the same message at the same time. Also remembers
+//! messages that were handed over but cannot be deleted because the disk is full, so that they are not sent
+//! again.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -14,23 +15,24 @@ pub(super) struct HandOvers(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     in_progress: HashSet<QueueId>,
-    /// Bodies of messages that the primary region has, but that cannot be deleted here yet. Queue ids are not unique.
+    /// Messages that the primary region has, but that cannot be deleted here yet. They are identified by body
+    /// id, because queue ids are not unique.
     undeleted: HashSet<BodyId>,
 }
 
-/// A hand-over in progress, until it is dropped.
+/// Guard that marks a hand-over as in progress until it is dropped.
 pub(super) struct HandOver {
     all: HandOvers,
     id: QueueId,
 }
 
 impl HandOvers {
-    /// Returns `None` if another task hands the message over.
+    /// Marks a hand-over as in progress. Returns `None` if another task is already handing the message over.
     pub(super) fn begin(&self, id: QueueId) -> Option<HandOver> {
         self.0.lock().in_progress.insert(id).then(|| HandOver { all: self.clone(), id })
     }
 
-    /// Whether the primary region has the message with this body.
+    /// Returns whether the message with this body was handed over and only waits to be deleted.
     pub(super) fn is_complete(&self, body: BodyId) -> bool {
         self.0.lock().undeleted.contains(&body)
     }

@@ -1,6 +1,6 @@
-//! Mail in a backup region. Each message is stored in the region's holding store before the reply, and handed over
-//! to the primary region: at once while that answers, else later. From there on it is ordinary queued mail of
-//! the primary.
+//! Mail in a backup region. Each message is stored in the region's holding store before the SMTP reply. It is
+//! handed over to the primary region at once if that region is available, and otherwise later. After the
+//! hand-over it is ordinary queued mail of the primary region.
 //!
 //! Reading order: [`HoldingStore`], [`Primary`] (the stores of the primary region as seen from here), [`BackupMx`]
 //! (accepts a message), the hand-over of held messages, the queue of a former primary region.

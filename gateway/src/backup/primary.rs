@@ -1,5 +1,5 @@
-//! The stores of the primary region, as a node of a backup region uses them: whether they answer, and the commit of
-//! a held message there.
+//! The stores of the primary region, as a node of a backup region uses them. Tracks whether they are
+//! available, and commits held messages to them.
 
 use std::sync::{Arc, OnceLock};
 
@@ -26,10 +26,10 @@ pub struct Primary {
 
 #[derive(Default)]
 struct Inner {
-    /// Set once they have been opened, for which they must answer.
+    /// Set once the stores have been opened, which requires that they are reachable.
     stores: OnceLock<PrimaryStores>,
     is_available: watch::Sender<bool>,
-    /// Steps wait in memory until the stores are open.
+    /// The message trace. It buffers its steps in memory until the stores are open.
     trace: Trace,
 }
 
@@ -46,7 +46,8 @@ pub struct PrimaryStores {
 }
 
 impl Primary {
-    /// Creates the state of a primary region that has not answered yet. `trace` gets its store when it does.
+    /// Creates the state of a primary region that has not answered yet. [`Self::opened`] later connects
+    /// `trace` to its store.
     pub fn new(trace: Trace) -> Self {
         Self { inner: Arc::new(Inner { trace, ..Inner::default() }) }
     }
@@ -68,7 +69,7 @@ impl Primary {
         *self.inner.is_available.borrow()
     }
 
-    /// Waits until a request is not answered, or the first one is.
+    /// Waits until the primary region becomes available or unavailable.
     pub(super) async fn changed(&self) {
         // Cannot fail: `self` owns the sender.
         let _ = self.inner.is_available.subscribe().changed().await;
@@ -96,8 +97,8 @@ impl Primary {
         is_available
     }
 
-    /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region does not answer in time:
-    /// it accepts held mail over quota.
+    /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region does not answer in
+    /// time; that region later accepts the held message even if the account is over quota.
     pub async fn check_quota(&self, account: AccountId, octets: u64, quota: Quota) -> Result<()> {
         let Some(stores) = self.inner.stores.get().filter(|_| self.is_available()) else { return Ok(()) };
         let checked = stores.mail.check_quota(account, octets, quota);
@@ -118,7 +119,7 @@ impl Primary {
         let PrimaryStores { database, bodies, queue, .. } =
             stores.ok_or_else(|| Error::Unavailable("the primary region".into()))?;
         let staged = bodies.write(envelope.body_domain, message).await?;
-        // The clocks of two stores may differ.
+        // Use the primary region's clock, which may differ from the clock of the holding store.
         let now = queue.now();
         envelope.recipients.iter_mut().for_each(|recipient| recipient.next_attempt = now);
         let payload = envelope.new_payload()?;

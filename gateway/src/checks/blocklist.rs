@@ -1,5 +1,5 @@
-//! DNS block and allow lists (RFC 5782). Only configured answers mean "listed": any other one is an error of the list,
-//! such as "too many queries", and switches it off for a while.
+//! DNS block and allow lists (RFC 5782). Only the configured answers mean "listed". Any other answer is
+//! treated as an error of the list, such as "too many queries", and switches the list off for a while.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
@@ -59,7 +59,7 @@ impl<'de> Deserialize<'de> for AddressRange {
     }
 }
 
-/// A list that has the client's address.
+/// A DNS list on which the client's address is listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listing {
     /// The list's zone.
@@ -86,11 +86,11 @@ struct ListState {
 /// What a list answers about an address.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ListAnswer {
-    /// It has the address, and answers with these codes.
+    /// The address is listed, with these return codes.
     Listed(Vec<IpAddr>),
-    /// It does not have the address.
+    /// The address is not listed.
     NotListed,
-    /// An answer that is not configured.
+    /// A return code that is not configured in `listed`.
     Invalid(IpAddr),
     /// The lookup failed.
     Unknown,
@@ -105,7 +105,8 @@ impl Blocklists {
         Self(configs.iter().map(list).collect())
     }
 
-    /// Tests the lists that are switched off and due. Mail does that too, but may not arrive for days.
+    /// Tests the lists that are switched off and due for a test. Incoming mail triggers this test too, but
+    /// there may be no mail for days.
     pub(super) async fn test_switched_off(&self, resolver: &Resolver) {
         for list in &self.0 {
             let ListState { is_working, test_at } = *list.state.lock();
@@ -115,7 +116,7 @@ impl Blocklists {
         }
     }
 
-    /// Returns the lists that have this address, and say so before the deadline.
+    /// Returns the lists that report this address as listed before the deadline.
     pub(super) async fn listings_until(
         &self,
         resolver: &Resolver,
@@ -174,8 +175,8 @@ impl Blocklist {
 }
 
 impl BlocklistConfig {
-    /// Tests with the addresses of RFC 5782 §5: a list whose domain has expired may list everything. Returns the answers if
-    /// they are wrong.
+    /// Checks the list with the test addresses of RFC 5782 §5, because a list whose domain has expired may
+    /// list every address. The error describes the wrong answers.
     pub async fn test(&self, resolver: &Resolver) -> Result<(), String> {
         let address = |last| IpAddr::from([127, 0, 0, last]);
         match tokio::join!(self.ask(resolver, address(2)), self.ask(resolver, address(1))) {
@@ -197,7 +198,7 @@ impl BlocklistConfig {
     }
 }
 
-/// Returns the digits of an address as labels, the last one first.
+/// Returns the octets (IPv4) or nibbles (IPv6) of an address as DNS labels, in reverse order.
 fn reversed(address: IpAddr) -> String {
     let labels: Vec<String> = match address.to_canonical() {
         IpAddr::V4(address) => address.octets().iter().rev().map(u8::to_string).collect(),
@@ -247,9 +248,9 @@ mod tests {
         };
         assert_eq!(listings("192.0.2.1").await, ["good.test"]);
         assert_eq!(listings("2001:db8::1").await, ["good.test"]);
-        // Switched off by its answer before.
+        // The list was switched off by its previous answer.
         assert!(listings("192.0.2.3").await.is_empty());
-        // Without any mail, it is tested again when that is due.
+        // Even if no mail arrives, the list is tested again when its test is due.
         let busy = &lists.0[1].state;
         for (test_at, is_working) in
             [(Instant::now() + limits::BLOCKLIST_TEST_INTERVAL, false), (Instant::now(), true)]

@@ -14,31 +14,31 @@ use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
 use crate::filters::{Scan, ScanResult};
 
-/// A fact that speaks against a message, or for it.
+/// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
     /// Its code (docs/spam-filtering.md).
     pub code: String,
     /// Its weight, in tenths.
     pub score_tenths: u32,
-    /// What it is about.
+    /// Its category.
     pub subject: Subject,
 }
 
-/// What a signal is about.
+/// The category of a signal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Subject {
-    /// The sender is not confirmed. Such signals are not independent of each other: forwarding causes several
-    /// at once.
+    /// The sender is not authenticated. Such signals are not independent of each other: forwarding causes
+    /// several at once.
     Sender {
-        /// Whether the message is refused if a signal of another kind agrees.
+        /// Whether the message is refused if a signal of another category also counts against it.
         is_refusable: bool,
     },
     /// The client.
     Client,
     /// The content.
     Content,
-    /// An allow list has the client. The weight is subtracted.
+    /// The client is on an allow list. The weight is subtracted.
     AllowList,
     /// A rule of the domain.
     Rule,
@@ -51,11 +51,11 @@ pub struct Judgement {
     pub verdict: Verdict,
     /// The signals, the strongest first.
     pub signals: Vec<Signal>,
-    /// Score from which the message is junk, in tenths.
+    /// Score at or above which the message is junk, in tenths.
     pub junk_score_tenths: u32,
 }
 
-/// Decides on a message. `rule` is the first of the domain's rules that it matches.
+/// Decides on a message. `rule` is the first of the domain's rules that the message matches.
 pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<MatchedRule>) -> Judgement {
     let mut judgement = decide(facts, policy);
     if let Some(rule) = rule {
@@ -69,7 +69,8 @@ pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<Match
     judgement
 }
 
-/// Lets a rule decide. It never lets malware pass, or mail that a filter must see again.
+/// Overrides the judgement with the action of a rule. A rule never accepts malware, or mail that a filter has
+/// deferred.
 fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     let Judgement { verdict, signals, junk_score_tenths } = judgement;
     let is_deferred = facts.scans.iter().any(|scan| defers(&scan.result));
@@ -96,7 +97,8 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
 /// Decides by the score and the settings.
 fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut signals = Vec::new();
-    // Whether the sender is genuine or a trusted server says so, the rest about the sender does not matter.
+    // If the author is authenticated, here or by a trusted ARC sealer, the other sender signals do not
+    // matter.
     if !facts.dmarc.is_aligned && !has_trusted_seal(facts, policy) {
         signals.extend(sender_signals(facts, policy));
     }
@@ -149,7 +151,7 @@ fn action<'a>(
     }
 }
 
-/// Returns whether a filter asks to send the message again later.
+/// Returns whether a filter's result requires the message to be deferred.
 fn defers(result: &ScanResult) -> bool {
     matches!(result, ScanResult::Defer | ScanResult::NotScanned { defers: true, .. })
 }
@@ -175,8 +177,8 @@ pub fn is_author_confirmed(facts: &Facts, policy: &PolicyConfig) -> bool {
     facts.dmarc.is_aligned || has_trusted_seal(facts, policy)
 }
 
-/// Returns whether DMARC fails for the message at a server that gets it from this one, and the author's domain asks not
-/// to accept it then: no signature confirms the author.
+/// Returns whether a forwarded copy would be quarantined or rejected for DMARC at the next server: the
+/// author's domain has such a policy, and no valid DKIM signature is aligned with that domain.
 pub fn fails_dmarc_elsewhere(facts: &Facts) -> bool {
     let author = &facts.dmarc.domain;
     let is_signed = facts.dkim.iter().any(|signature| {
@@ -187,7 +189,7 @@ pub fn fails_dmarc_elsewhere(facts: &Facts) -> bool {
     matches!(facts.dmarc.policy, Some(Policy::Quarantine | Policy::Reject)) && !is_signed
 }
 
-/// Returns whether a trusted server confirmed the author before it changed the message.
+/// Returns whether a trusted ARC sealer recorded a DMARC pass before it changed the message.
 fn has_trusted_seal(facts: &Facts, policy: &PolicyConfig) -> bool {
     let is_trusted =
         policy.arc_sealers.iter().any(|trusted| is_same_or_below(&facts.arc.sealer, trusted.as_str()));

@@ -1,4 +1,4 @@
-//! Combines the verdicts that the policies of several domains lead to: a client gets one reply for all
+//! Combines the verdicts of several recipient domains, because an SMTP client gets one reply for all
 //! recipients of a message.
 
 use sterna_storage::types::DomainId;
@@ -8,11 +8,11 @@ use super::header_fields::spam_status;
 use super::verdict::{Action, DomainVerdict};
 use crate::limits;
 
-/// Returns the judgement of the message, and the verdicts of the domains that differ from it. `None` without
-/// judgements.
+/// Returns the judgement for the message, and the verdicts of the domains that differ from that judgement.
+/// Returns `None` if `judged` is empty.
 ///
-/// The message is deferred if any domain defers it, and refused only if all refuse it; otherwise it is junk for
-/// those that do.
+/// The message is deferred if any domain defers it, and refused only if all domains refuse it. If only some
+/// refuse it, it is accepted and is junk in those domains.
 pub(super) fn combine(judged: Vec<(DomainId, Judgement)>) -> Option<(Judgement, Vec<DomainVerdict>)> {
     let action = |judgement: &Judgement| judgement.verdict.action;
     if let Some((_, deferred)) = judged.iter().find(|(_, one)| action(one) == Action::Defer) {

@@ -19,9 +19,9 @@ pub struct Facts {
     pub spf: SpfFact,
     /// DKIM signatures, from the top.
     pub dkim: Vec<DkimSignature>,
-    /// DNS block lists that have the client's address.
+    /// DNS block lists on which the client's address is listed.
     pub listings: Vec<Listing>,
-    /// DNS allow lists that have it.
+    /// DNS allow lists on which the client's address is listed.
     pub allowances: Vec<Listing>,
     /// Results of the filters.
     pub scans: Vec<Scan>,
@@ -31,9 +31,9 @@ pub struct Facts {
     pub dmarc: DmarcOutcome,
     /// Number of domains in From; correct mail has one.
     pub author_domains: usize,
-    /// Whether the domain in From is one of this system, and has records that could confirm its mail.
+    /// Whether the domain in From belongs to this system and publishes a DMARC or SPF record.
     pub is_own_domain: bool,
-    /// What its recipients are.
+    /// What the recipients have in common.
     pub addressees: Addressees,
 }
 
@@ -42,13 +42,13 @@ pub struct Facts {
 pub enum Addressees {
     /// All are `postmaster` or `abuse`, which must stay reachable (RFC 5321 §4.5.1).
     Roles,
-    /// All only forward to other systems, and none is such an address.
+    /// All recipients only forward to other systems, and none is `postmaster` or `abuse`.
     WithoutMailbox,
-    /// Neither.
+    /// Any other set of recipients.
     Other,
 }
 
-/// Result of SPF, with the domain that was asked.
+/// Result of SPF, with the domain that was checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpfFact {
     /// The result.
@@ -62,9 +62,9 @@ pub struct SpfFact {
 /// Name of an address in DNS (RFC 8601 §2.7.3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReverseName {
-    /// The name, which leads back to the address.
+    /// The PTR name, which resolves back to the address.
     Confirmed(String),
-    /// There are names, but none leads back.
+    /// There are PTR names, but none resolves back to the address.
     Mismatch,
     /// There is no name.
     Missing,

@@ -7,8 +7,8 @@ use super::{dmarc, gather, header_fields, signatures, spf};
 use crate::limits;
 use crate::message::header;
 
-/// Parses the message and its fields as everything that the checks read. Checks that removing forged fields
-/// keeps the rest.
+/// Runs every parser of the checks on the message and its fields. Asserts that removing forged fields
+/// preserves the rest of the message.
 pub fn assert_sound(message: &[u8]) {
     assert!(gather::author_domains(message).len() <= limits::AUTHOR_DOMAINS + 1);
     signatures::parse_any(message, Timestamp::from_secs(1_700_000_000));

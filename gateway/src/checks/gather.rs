@@ -33,9 +33,9 @@ pub struct Arrival<'a> {
     pub sender: &'a ReversePath,
     /// The recipients.
     pub recipients: &'a [SmtpAddress],
-    /// Their local domains, each once.
+    /// The local domains of the recipients, without duplicates.
     pub domains: &'a [DomainId],
-    /// What they are.
+    /// What the recipients have in common.
     pub addressees: Addressees,
     /// This server's Received field.
     pub received_field: &'a str,
@@ -45,7 +45,7 @@ pub struct Arrival<'a> {
     pub received: Timestamp,
 }
 
-/// Returns the domains in From, each once: at most one more than [`limits::AUTHOR_DOMAINS`].
+/// Returns the distinct domains in From. Stops after [`limits::AUTHOR_DOMAINS`] + 1 of them.
 pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
     let mut domains: Vec<DomainName> = Vec::new();
     for author in authors::authors(&message[..header::length(message)]).from {
@@ -86,7 +86,8 @@ pub(super) async fn gather(
         signatures::verify_dkim(resolver, message, received, deadline).instrument(span("check", "dkim")),
         signatures::verify_arc(resolver, message, received, deadline).instrument(span("check", "arc")),
     );
-    // A time of its own: slow lookups for the sender's domain must not hide the policy of the author's.
+    // DMARC gets its own deadline, so that slow lookups for the envelope sender's domain cannot prevent the
+    // lookup of the author's policy.
     let deadline = Instant::now() + limits::DMARC_TIMEOUT;
     let identifiers = identifiers(&spf, &dkim);
     let outcomes = join_all(authors.iter().take(limits::AUTHOR_DOMAINS).map(async |author| {
@@ -100,7 +101,7 @@ pub(super) async fn gather(
             .unwrap_or_else(|_| failed())
     }));
     let dmarc = worst(outcomes.instrument(span("check", "dmarc")).await);
-    // A domain without records cannot be confirmed by anything.
+    // If an own domain publishes neither DMARC nor SPF, its mail is not expected to be authenticated.
     let is_own_domain =
         is_own_domain && (dmarc.policy.is_some() || publishes_spf(resolver, authors, deadline).await);
     Facts {
@@ -126,7 +127,7 @@ async fn publishes_spf(resolver: &Resolver, domains: &[DomainName], deadline: In
     timeout_at(deadline, join_all(lookups)).await.is_ok_and(|found| found.contains(&true))
 }
 
-/// Returns the outcome that speaks most against the message.
+/// Returns the outcome that is least favourable to the message.
 fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
     let rank = |outcome: &DmarcOutcome| match outcome.result {
         DmarcResult::Fail => 3,
@@ -177,7 +178,7 @@ fn identifiers(spf: &SpfFact, dkim: &[DkimSignature]) -> Vec<Identifier> {
     identifiers
 }
 
-/// Returns the client's name if it leads back to the address (RFC 8601 §3).
+/// Returns the client's PTR name if that name resolves back to the client's address (RFC 8601 §3).
 async fn reverse_name(resolver: &Resolver, client: IpAddr) -> ReverseName {
     let client = client.to_canonical();
     let Ok(names) = resolver.host_names(client).await else { return ReverseName::TempError };

@@ -1,5 +1,5 @@
-//! Greylisting: asks the client of a suspicious message to send it again, which most senders of spam never do.
-//! All nodes share what they remember.
+//! Greylisting: asks the client of a suspicious message to send it again, which most senders of spam never
+//! do. The greylist is shared by all nodes.
 
 use std::net::IpAddr;
 
@@ -13,14 +13,14 @@ use crate::limits;
 use crate::net::ip_network::neighbourhood_key;
 use crate::smtp::codec::ReversePath;
 
-/// Returns whether a message is suspicious: something speaks against it, and neither SPF nor DMARC confirms its
+/// Returns whether a message is suspicious: its spam score is raised, and neither SPF nor DMARC confirms its
 /// sender.
 pub fn is_suspicious(verdict: &Verdict) -> bool {
     !verdict.is_sender_confirmed && verdict.score_tenths >= limits::GREYLIST_SCORE_TENTHS
 }
 
-/// Returns whether the client must send the message again. Remembers its network, since large senders retry
-/// from another address. `false` if the store does not answer.
+/// Returns whether the client must send the message again. The greylist records the client's network, since
+/// large senders retry from another address. Returns `false` if the store is unavailable.
 pub async fn must_wait(database: &Database, client: IpAddr, sender: &ReversePath) -> bool {
     let sender = sender.as_ref().map(|sender| sender.to_string().to_lowercase()).unwrap_or_default();
     let network = neighbourhood_key(client).to_string();

@@ -11,7 +11,7 @@ use super::signatures::ArcResult;
 use super::verdict::Action;
 use crate::message::header;
 
-/// Returns both fields, each with its final CRLF.
+/// Returns the Authentication-Results and X-Spam-Status fields, each with its final CRLF.
 pub(super) fn fields(host: &str, facts: &Facts, judgement: &Judgement) -> String {
     authentication_results(host, facts) + &spam_status(judgement)
 }
@@ -78,7 +78,7 @@ pub(super) fn spam_status(judgement: &Judgement) -> String {
     format!("X-Spam-Status: {is_junk}, score={score} required={required}\r\n\ttests={signals}\r\n")
 }
 
-/// Returns text of the sender as a value (RFC 2045 §5.1), quoted where necessary and of limited length.
+/// Formats text that the sender controls as a `value` (RFC 2045 §5.1): truncated, and quoted where necessary.
 fn value(text: &str) -> String {
     let text = &text[..text.floor_char_boundary(255)];
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "-._".contains(one);

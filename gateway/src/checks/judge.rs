@@ -1,4 +1,5 @@
-//! Judges a message from another server: gathers facts, decides, and writes the header fields that say so.
+//! Judges a message from another server: gathers facts, decides, and writes the header fields that record the
+//! results.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ pub struct Judge {
     sources: Arc<Sources>,
     directory: Directory,
     policy: PolicyConfig,
-    /// Names of this server; the first one is in the fields that it adds.
+    /// Host names of this server. The first one is used in the header fields that the server adds.
     names: Vec<DomainName>,
 }
 
@@ -42,15 +43,16 @@ pub struct Judge {
 pub struct Judged {
     /// The verdict.
     pub verdict: Verdict,
-    /// Verdicts of recipients' domains that differ from it.
+    /// Verdicts of the recipient domains that differ from `verdict`.
     pub domain_verdicts: Vec<DomainVerdict>,
     /// Header fields for the message, each with its CRLF.
     pub header: String,
-    /// The client's name in DNS, if it leads back to its address.
+    /// The client's PTR name, if that name resolves back to the client's address.
     pub client_name: Option<String>,
     /// Whether SPF, DKIM or a trusted server confirms the domain in From.
     pub is_author_confirmed: bool,
-    /// Whether only SPF does, and that domain asks not to accept mail which fails DMARC.
+    /// Whether the domain in From has a DMARC policy of quarantine or reject and no aligned DKIM signature is
+    /// valid, so that a forwarded copy would fail DMARC.
     pub fails_dmarc_elsewhere: bool,
     /// What to report to the domain in From; `None` if it wants no reports.
     pub observation: Option<Observation>,
@@ -92,8 +94,8 @@ impl Judged {
 }
 
 impl Judge {
-    /// `names` are those of this server: the first one is in the fields that it adds, and foreign fields with
-    /// any of them are forged.
+    /// Creates a judge. `names` are the host names of this server. The first one is used in the fields that
+    /// the judge adds. An incoming Authentication-Results field with any of these names is forged.
     pub fn new(
         resolver: Resolver,
         directory: Directory,
@@ -106,7 +108,7 @@ impl Judge {
         Self { sources, directory, policy, names }
     }
 
-    /// Tests the DNS lists that are switched off, until shutdown starts.
+    /// Periodically tests the DNS lists that are switched off, until shutdown starts.
     pub async fn watch_lists(self, drain: Drain) {
         let Sources { resolver, blocklists, allow_lists, .. } = &*self.sources;
         let watch = async {
@@ -126,12 +128,13 @@ impl Judge {
         self.policy.enabled && !self.trusts(client)
     }
 
-    /// Returns whether this client checks mail itself.
+    /// Returns whether this client is in `unchecked_networks`, and so is trusted to have checked the mail
+    /// itself.
     pub fn trusts(&self, client: IpAddr) -> bool {
         self.policy.unchecked_networks.iter().any(|network| network.contains(client))
     }
 
-    /// Returns whether the client must send a judged message again later. `store` has the greylist.
+    /// Returns whether the client must send a judged message again later. The greylist is kept in `store`.
     pub async fn greylists(
         &self,
         store: &Database,
@@ -144,7 +147,7 @@ impl Judge {
             && greylist::must_wait(store, client, sender).await
     }
 
-    /// Judges a message. Never fails: what cannot be found out does not count.
+    /// Judges a message. Never fails: a check that cannot be completed does not count against the message.
     pub async fn judge(&self, arrival: Arrival<'_>) -> Judged {
         let authors = author_domains(arrival.message);
         let mut is_own_domain = false;
@@ -181,7 +184,7 @@ impl Judge {
     async fn decide_for(&self, facts: &Facts, arrival: Arrival<'_>) -> (Judgement, Vec<DomainVerdict>) {
         let mut domains = Vec::with_capacity(arrival.domains.len());
         for id in arrival.domains {
-            // The server's settings hold while the directory does not answer.
+            // If the directory is unavailable, the server-wide settings apply.
             domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
         }
         let mut rules = matched_rules(&domains, facts, arrival).await.into_iter();
@@ -199,7 +202,8 @@ impl Judge {
     }
 }
 
-/// Returns the first rule of each domain that the message matches; nothing if no domain has rules.
+/// Returns, for each domain, the first of its rules that the message matches. The result is empty if no
+/// domain has rules.
 async fn matched_rules(
     domains: &[Option<Arc<Domain>>],
     facts: &Facts,

@@ -19,8 +19,8 @@ pub struct Observation {
     pub message: ObservedMessage,
 }
 
-/// Returns what to report; `None` if the domain asks for no reports, or for a message that is a report itself: reports
-/// must not cause reports.
+/// Returns what to report about the message. Returns `None` if the domain requests no reports, or if the
+/// message is itself a report, because reports must not cause further reports.
 pub(super) fn observe(facts: &Facts, action: Action, message: &[u8]) -> Option<Observation> {
     let reported = facts.dmarc.reported.as_ref()?;
     let requested = match facts.dmarc.result {
@@ -65,8 +65,9 @@ fn asked_for(policy: Policy) -> Disposition {
     }
 }
 
-/// Returns whether SPF and DKIM confirm the author. The evaluation ends with the first that does; for the other one the
-/// names decide, without further lookups.
+/// Returns whether SPF is aligned with the author's domain, and whether DKIM is. The DMARC evaluation stops
+/// at the first aligned mechanism, so the other mechanism is judged here by comparing names, without further
+/// lookups.
 fn aligned(facts: &Facts, reported: &ReportedPolicy) -> (bool, bool) {
     let is_author = |domain: &str, is_strict: bool| match is_strict {
         true => domain == facts.dmarc.domain,
@@ -83,7 +84,8 @@ fn aligned(facts: &Facts, reported: &ReportedPolicy) -> (bool, bool) {
     }
 }
 
-/// Returns whether a message is a DMARC or TLS report, by the subject that both have (RFC 9990 §3.5.2, RFC 8460 §5.3).
+/// Returns whether a message is a DMARC or TLS report. Both kinds have the same subject prefix
+/// (RFC 9990 §3.5.2, RFC 8460 §5.3).
 fn is_report(message: &[u8]) -> bool {
     const START: &[u8] = b"Report Domain:";
     let section = &message[..header::length(message)];
@@ -150,7 +152,7 @@ mod tests {
         };
         use Disposition::{Delivered, Quarantined, Rejected};
         assert_eq!(observed(DmarcResult::Pass, Action::Accept), Some((false, true, Delivered, false)));
-        // For other reasons, such as its content.
+        // The message was refused for a reason other than DMARC, such as its content.
         assert_eq!(observed(DmarcResult::Pass, Action::Refuse), Some((false, true, Delivered, false)));
         assert_eq!(observed(DmarcResult::Fail, Action::Junk), Some((false, false, Quarantined, true)));
         assert_eq!(observed(DmarcResult::Fail, Action::Refuse), Some((false, false, Rejected, false)));

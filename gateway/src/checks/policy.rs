@@ -15,17 +15,17 @@ pub struct PolicyConfig {
     pub enabled: bool,
     /// Networks that are exempt from the checks.
     pub unchecked_networks: Vec<Network>,
-    /// For mail that fails DMARC, if the domain's policy is to quarantine or reject it.
+    /// Action for mail that fails DMARC, if the domain's policy is to quarantine or reject it.
     pub dmarc_fail: FailureAction,
-    /// For mail from a domain of this system that neither SPF nor DKIM confirms.
+    /// Action for mail from a domain of this system that neither SPF nor DKIM confirms.
     pub own_domain_unauthenticated: FailureAction,
     /// Domains whose ARC seals are trusted, such as those of mailing lists.
     pub arc_sealers: Vec<DomainName>,
-    /// For mail in which a virus scanner finds malware by name.
+    /// Action for mail in which a virus scanner identifies known malware.
     pub malware: MalwareAction,
-    /// Score from which mail is junk.
+    /// Score at or above which mail is junk.
     pub junk_score: f32,
-    /// For mail from clients that a block list has.
+    /// Action for mail from clients that are on a block list.
     pub listed_clients: ListedAction,
     /// Which mail the client must send again after a minute.
     pub greylisting: Greylisting,
@@ -35,7 +35,7 @@ pub struct PolicyConfig {
     pub dnsbl: Vec<BlocklistConfig>,
     /// DNS allow lists. Their scores are subtracted.
     pub dnswl: Vec<BlocklistConfig>,
-    /// For junk to addresses that only forward to other systems.
+    /// Action for junk to addresses that only forward to other systems.
     pub junk_without_mailbox: UnforwardedAction,
     /// Rate limits.
     pub messages_per_hour: MessagesPerHour,
@@ -55,7 +55,8 @@ pub struct MessagesPerHour {
     pub sender_domain: u32,
 }
 
-/// What happens to junk that is not forwarded, and that no mailbox takes.
+/// What happens to junk for an address that only forwards: junk is not forwarded, and the address has no
+/// mailbox to store it in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum UnforwardedAction {
@@ -108,7 +109,7 @@ impl Default for PolicyConfig {
 }
 
 impl PolicyConfig {
-    /// Returns the score from which mail is junk, in tenths.
+    /// Returns the score at or above which mail is junk, in tenths.
     pub fn junk_score_tenths(&self) -> u32 {
         (self.junk_score * 10.0).round().clamp(10.0, 1_000.0) as u32
     }

@@ -1,4 +1,4 @@
-//! Finds the first of a domain's rules that a message matches. Pure.
+//! Finds the first of a domain's rules that a message matches. This module does no I/O.
 
 use std::cell::OnceCell;
 use std::collections::HashMap;
@@ -17,7 +17,7 @@ use crate::message::{Part, Structure, Summary, authors, encoded_word, header};
 pub struct MatchedRule {
     /// Its action.
     pub action: RuleAction,
-    /// The reason code, with the rule's position from 1: `attachment-rule-2`.
+    /// The reason code, such as `attachment-rule-2`. The number is the rule's position, counted from 1.
     pub code: String,
 }
 
@@ -32,23 +32,25 @@ pub(super) struct Senders {
     pub(super) confirmed_author_domain: Option<String>,
 }
 
-/// A message as rules see it. Each part of the view is read when the first rule needs it, once for all domains.
+/// A message as rules see it. Each part of the view is parsed when a rule first needs it, and is then reused
+/// for all domains.
 pub(super) struct RuleView<'m> {
     message: &'m [u8],
     section: &'m [u8],
     senders: &'m Senders,
     authors: OnceCell<Vec<Address>>,
-    /// Folded values by name in lower case, one on each line. `None` if the header exceeds the parser's limits.
+    /// Maps each field name in lower case to its values, one per line, normalized by `folded`. `None` if the
+    /// header exceeds the parser's limits.
     fields: OnceCell<Option<HashMap<String, String>>>,
     /// `None` if the message exceeds the parser's limits.
     parts: OnceCell<Option<PartTypes>>,
 }
 
-/// The types of all parts, in lower case, each ending with a line feed.
+/// The file names and media types of all parts, in lower case. Each entry ends with a line feed.
 struct PartTypes {
     /// File names.
     names: String,
-    /// Media types, also beginning with a line feed.
+    /// Media types. The string also begins with a line feed, so that the start of any entry can be matched.
     media_types: String,
 }
 
@@ -59,8 +61,9 @@ impl<'m> RuleView<'m> {
         Self { message, section, senders, authors, fields, parts }
     }
 
-    /// Returns the first rule that matches. A message past the limits of a test matches it, unless the rule
-    /// accepts: otherwise padding would hide anything.
+    /// Returns the first rule that matches. A message that exceeds the limits of a rule's test counts as a
+    /// match, unless the rule's action is `Accept`. Otherwise a sender could evade any rule by padding the
+    /// message.
     pub(super) fn first_match(&self, rules: &[MailRule]) -> Option<MatchedRule> {
         let (rule, number) = rules.iter().zip(1..).find(|(rule, _)| match &rule.test {
             RuleTest::Sender(patterns) => self.has_sender(patterns, rule.action),
@@ -70,7 +73,8 @@ impl<'m> RuleView<'m> {
         Some(MatchedRule { action: rule.action, code: format!("{}-rule-{number}", rule.test.name()) })
     }
 
-    /// Compares the envelope sender and the authors; for `Accept` only those that are confirmed.
+    /// Returns whether the envelope sender or an author matches a pattern. For `Accept`, only authenticated
+    /// addresses are compared.
     fn has_sender(&self, patterns: &[SenderPattern], action: RuleAction) -> bool {
         let Senders { envelope, is_envelope_confirmed, confirmed_author_domain } = self.senders;
         let is_any = action != RuleAction::Accept;
@@ -143,14 +147,15 @@ fn part_types(message: &[u8]) -> Option<PartTypes> {
     Some(types)
 }
 
-/// Returns the end of a name. Registered types have at most 127 octets (RFC 6838 §4.2).
+/// Returns the last 127 octets of a name, which is the maximum length of a registered type name
+/// (RFC 6838 §4.2).
 fn last_octets(name: &str) -> &str {
     &name[name.floor_char_boundary(name.len().saturating_sub(127))..]
 }
 
 /// Returns whether the parser may have left out parts, fields or parameters.
 fn reaches_limits(structure: &Structure<'_>, message: &[u8]) -> bool {
-    // Ends of the parts around the present one.
+    // For each part that encloses the current one, the index at which its subtree ends.
     let mut open: Vec<usize> = Vec::new();
     let is_at_limit = |(index, part): (usize, &Part<'_>)| {
         open.retain(|end| *end > index);

@@ -7,8 +7,8 @@ use crate::limits;
 pub(super) struct TagList(Vec<(String, String)>);
 
 impl TagList {
-    /// Parses a list. Skips what has no `=`. `None` if a tag is repeated, which makes a list invalid, or if
-    /// there are more than [`limits::TAGS`].
+    /// Parses a list, and skips elements without `=`. Returns `None` if a tag is repeated, which makes a list
+    /// invalid, or if there are more than [`limits::TAGS`] tags.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
         let text = String::from_utf8_lossy(text);
         let mut tags: Vec<(String, String)> = Vec::new();
@@ -27,7 +27,8 @@ impl TagList {
         self.0.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// Returns the value without white space, which may be anywhere in names and Base64.
+    /// Returns the value with all white space removed. White space may occur anywhere in lists of names and
+    /// in Base64.
     pub(super) fn compact(&self, name: &str) -> Option<String> {
         self.get(name).map(|value| value.split_ascii_whitespace().collect())
     }

@@ -1,5 +1,5 @@
-//! The result of the checks on arrival. It is stored with queued mail, in postcard: fields and variants are
-//! never added, reordered or removed.
+//! The result of the checks on arrival. It is stored with queued mail in the postcard format, so fields and
+//! variants must never be added, reordered or removed.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage::types::DomainId;
@@ -11,7 +11,7 @@ pub struct Verdict {
     pub action: Action,
     /// Code of the fact that decided, such as `dmarc-fail` (docs/spam-filtering.md).
     pub reason: String,
-    /// Sum of all facts that speak against the message, in tenths.
+    /// The spam score, in tenths.
     pub score_tenths: u32,
     /// Whether SPF or DMARC confirms the envelope sender, so that reports to it reach the true sender.
     pub is_sender_confirmed: bool,
@@ -19,14 +19,15 @@ pub struct Verdict {
     pub virus_scan: VirusScan,
 }
 
-/// The verdict for the recipients in one domain, if its policy leads to another one than that of the message.
+/// The verdict for the recipients in one domain, where the domain's policy leads to a verdict that differs
+/// from the message's verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainVerdict {
     /// The domain.
     pub domain: DomainId,
     /// Its verdict.
     pub verdict: Verdict,
-    /// The X-Spam-Status field of its copies, with the final CRLF.
+    /// The X-Spam-Status field for the copies in this domain, with the final CRLF.
     pub spam_status: String,
 }
 
@@ -62,8 +63,8 @@ pub enum VirusScan {
     NotScanned,
     /// Nothing was found.
     Clean,
-    /// The scanner found something, but no malware by name.
+    /// The scanner found something suspicious, but no known malware.
     Suspicious,
-    /// Malware by name.
+    /// The scanner identified known malware.
     Infected,
 }

@@ -1,6 +1,6 @@
-//! Accepts messages: one for a single local recipient is stored in its INBOX at once. Any other becomes a
-//! queue entry first; its local recipients get their copies right after the reply, without waiting for the
-//! queue worker.
+//! Accepts messages. A message for a single local recipient is stored in that recipient's INBOX at once. Any
+//! other message becomes a queue entry first; its local recipients get their copies right after the reply,
+//! without waiting for the queue worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,13 +36,14 @@ pub struct AcceptRequest {
     pub message: Bytes,
     /// Memory reserved for the message; held until its last use, which may be after the reply.
     pub memory: Option<Reservation>,
-    /// Counted when the message is queued; `None` if its sender has no limit.
+    /// Recipients to count against the sender's limit when the message is queued; `None` if the sender has no
+    /// limit.
     pub sent: Option<SentRecipients>,
-    /// Copies for archives, queued with it.
+    /// Copies for archives, which are queued in the same transaction as the message.
     pub journal: Vec<JournalCopy>,
 }
 
-/// What accepting and delivering messages needs.
+/// The dependencies of a [`Deliverer`].
 #[derive(Clone)]
 pub struct DelivererParts {
     /// The metadata store.
@@ -53,7 +54,7 @@ pub struct DelivererParts {
     pub mail: MailStore,
     /// The queue entries.
     pub queue: Queue,
-    /// Deliveries that continue after the reply run as its tasks.
+    /// Runs the deliveries that continue after the reply, so that shutdown waits for them.
     pub drain: Drain,
     /// Records deliveries.
     pub trace: Trace,
@@ -76,7 +77,7 @@ struct Inner {
 }
 
 impl Deliverer {
-    /// Uses these parts of the node.
+    /// Creates a deliverer from its dependencies.
     pub fn new(parts: DelivererParts) -> Self {
         let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
         let local = LocalDelivery::new(bodies.clone(), mail, trace.clone());
@@ -128,15 +129,15 @@ impl Deliverer {
         self.inner.queue.now()
     }
 
-    /// Returns how long it takes until an account that has reached the limit of recipients can send again.
+    /// Returns the time until an account that has reached its recipient limit can send again.
     pub(crate) async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
         self.inner.queue.time_until_sending(account).await
     }
 
     /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`.
-    /// `Exists` if another message has been queued under this id, `OverQuota` if its sender has reached the limit of
-    /// recipients. After `CommitUnknown` the message may be
-    /// stored; after any other error it is not.
+    /// Fails with `Exists` if another message has been queued under this id, and with `OverQuota` if the
+    /// sender has reached the recipient limit. After `CommitUnknown` the message may have been stored; after
+    /// any other error it was not.
     pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
         if arrival.envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
@@ -170,7 +171,8 @@ impl Deliverer {
             Ok(Entry::new(copy.id, self.now(), (staged.id, staged.size), payload))
         };
         let copies = journal.iter().map(copy).collect::<Result<Vec<Entry>>>()?;
-        // With the time before the commit: the queue worker may be faster than this task after it.
+        // The trace step gets its timestamp before the commit. After the commit, the queue worker could
+        // record its steps first.
         let queued = queued_step(id, &envelope);
         let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
             if let Some(sent) = &sent {
@@ -190,7 +192,8 @@ impl Deliverer {
         });
         let put = put.await;
         if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
-            // The commit may have succeeded, and no other node processes what this one has claimed.
+            // The commit may have succeeded. In that case this node holds the claim, and no other node would
+            // process the entry.
             self.inner.queue.note_unknown_claim(id);
         }
         if put? != entry.body {
@@ -217,7 +220,7 @@ impl Deliverer {
     }
 }
 
-/// Returns the step that names the recipients which the queue worker will serve, if there are any.
+/// Returns the trace step that lists the recipients left to the queue worker, or `None` if there are none.
 fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
     let is_waiting = |one: &&Recipient| one.target == DeliveryTarget::Remote && !one.is_final();
     let waiting: Vec<_> = envelope.recipients.iter().filter(is_waiting).collect();
@@ -226,7 +229,7 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
     }
     let shown = waiting.iter().take(TRACE_RECIPIENTS).map(|one| one.address.to_string());
     let mut traced = steps::step("queued").with("recipients", shown.collect::<Vec<_>>().join(", ")).of(id);
-    // Forwarded mail is found by the new recipients too.
+    // These terms let a trace search find forwarded mail by its new recipients too.
     let terms = waiting.iter().flat_map(|one| steps::address_terms(&one.address, Term::Recipient));
     traced.terms = terms.collect();
     Some(traced)
@@ -367,7 +370,7 @@ mod tests {
         let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;
         assert!(matches!(second, Err(Error::Exists(_))), "{second:?}");
         assert_eq!(fixture.queue.entry(id).await.expect("is there"), first);
-        // Reports are queued without a client that could send them again, so they draw another id.
+        // A DSN has no client that could send it again, so its caller must draw another id after this error.
         let reserved = fixture.database.run(async |tx| queue_id::reserve(tx, &first.entry).await).await;
         assert!(matches!(reserved, Err(Error::Exists(_))), "{reserved:?}");
     }

@@ -11,7 +11,7 @@ use super::expand;
 use crate::smtp::codec::parameter::Notify;
 use crate::smtp::codec::{ReversePath, SmtpAddress};
 
-/// A message of this server. If it cannot be delivered, no report is sent.
+/// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
     /// The envelope sender.
     pub sender: ReversePath,
@@ -28,7 +28,8 @@ pub struct AutomaticMail {
 }
 
 impl AutomaticMail {
-    /// Queues it. Scripts do not run on it. Returns `None` if the recipient is in a domain of this system and does not exist.
+    /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is in a domain of
+    /// this system and does not exist.
     pub async fn queue(self, deliverer: &Deliverer, directory: &Directory) -> Result<Option<QueueId>> {
         let Self { sender, to, message, signatures, body_domain, written } = self;
         let resolved = match to.address() {

@@ -1,5 +1,5 @@
-//! Retries the end of a claim on a queue entry, without limit: a claim that is not ended blocks the entry
-//! until this node stops.
+//! Backoff for the commit that ends a claim on a queue entry. The commit is retried without limit, because a
+//! claim that is not ended blocks the entry until this node stops.
 
 use std::time::Duration;
 
@@ -16,16 +16,17 @@ pub struct EndBackoff {
 }
 
 impl EndBackoff {
-    /// Starts with this backoff; each further one is twice as long, up to 30 seconds.
+    /// Creates a backoff that starts at `first` and doubles with each try, up to 30 seconds.
     pub fn new(id: QueueId, first: Duration) -> Self {
         Self { id, backoff: Backoff::new(first, MAX_BACKOFF) }
     }
 
-    /// Returns `true` if the claim has ended. Else waits for the backoff and returns `false`.
+    /// Returns `true` if `last`, the result of the latest try, shows that the claim has ended. Otherwise
+    /// waits for the backoff and returns `false`.
     pub async fn wait_unless_done(&mut self, last: Result<()>) -> bool {
         match last {
             Ok(()) => return true,
-            // Cancelled, taken over, or ended by an earlier try that got no answer.
+            // The entry was cancelled or taken over, or an earlier try succeeded but its response was lost.
             Err(Error::NotFound(_)) => return true,
             Err(error) => tracing::warn!(id = %self.id, %error, "cannot end claim on queue entry, retrying"),
         }

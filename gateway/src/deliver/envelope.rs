@@ -43,7 +43,7 @@ pub struct Envelope {
     pub body_domain: DomainId,
     /// Where the message came from.
     pub origin: Origin,
-    /// All recipients, also those that are finished; never empty.
+    /// All recipients, including finished ones; never empty.
     pub recipients: Vec<Recipient>,
     /// Result of the checks on arrival; `None` for mail that is not judged: from local accounts, over LMTP,
     /// and DSNs.
@@ -55,28 +55,29 @@ pub struct Envelope {
     /// The reverse-path for remote recipients of forwarded mail, in place of `sender`.
     #[serde(default)]
     pub return_path: ReversePath,
-    /// Whether a backup region has held the message while the primary one was unavailable, or this system has
-    /// accepted it for a recipient with a mailbox on another server. Its sender gets no report of a failure: what cannot
-    /// be delivered is put on hold for the operator (invariant I7 in docs/architecture.md).
+    /// Whether DSNs for failures are suppressed: an undeliverable message is put on hold for the operator
+    /// instead (invariant I7 in docs/architecture.md). Set if a backup region held the message while the
+    /// primary region was unavailable, or if this system accepted it for a recipient with a mailbox on
+    /// another server.
     #[serde(default)]
     pub was_held: bool,
-    /// Verdicts for domains whose policy leads to another one than `verdict`.
+    /// Verdicts of the domains in which the policy leads to a result other than `verdict`.
     #[serde(default)]
     pub domain_verdicts: Vec<DomainVerdict>,
     /// Recipients that the message reaches through another address.
     #[serde(default)]
     pub forwards: Vec<Forward>,
-    /// Sent mailbox of the shared mailbox that the message was submitted for.
+    /// If the message was submitted on behalf of a shared mailbox, that account and its Sent mailbox.
     #[serde(default)]
     pub sent_copy: Option<(AccountId, MailboxId)>,
-    /// Whether only its way here confirms the author, and the author's domain asks not to accept such mail: DMARC fails
-    /// at servers that get it from this one.
+    /// Whether a forwarded copy would fail DMARC at the next server: the author's domain has a policy of
+    /// quarantine or reject, and no aligned DKIM signature is valid.
     #[serde(default)]
     pub fails_dmarc_elsewhere: bool,
-    /// What groups have done with the message.
+    /// State of the delivery through address groups and mailing lists.
     #[serde(default)]
     pub groups: Option<GroupDelivery>,
-    /// What the sender asks of TLS on the way to other servers.
+    /// The sender's TLS requirements for delivery to other servers.
     #[serde(default)]
     pub sender_tls: SenderTls,
 }
@@ -100,14 +101,14 @@ impl Origin {
 pub struct Forward {
     /// The address that the message was written to.
     pub address: SmtpAddress,
-    /// Positions of the recipients that get it from there.
+    /// Positions in [`Envelope::recipients`] of the recipients to which this address forwards the message.
     pub recipients: Vec<u32>,
 }
 
 /// Where a message came from, for later inspection by people.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// Wall clock, when the last octet was read.
+    /// Wall-clock time at which the last octet was read.
     pub received: Timestamp,
     /// The account that submitted it; `None` for mail from other systems and for DSNs.
     pub account: Option<AccountId>,
@@ -143,7 +144,8 @@ pub struct Recipient {
     pub last_failure: Option<LastFailure>,
     /// Whether the sender got a DSN about the delay.
     pub delay_reported: bool,
-    /// Whether no DSN is left to send: the one on the final state is queued, or none is due.
+    /// Whether no DSN is left to send: either the DSN for the final state has been queued, or no such DSN is
+    /// due.
     pub reported: bool,
 }
 
@@ -194,7 +196,7 @@ pub struct LastFailure {
     pub host: Option<String>,
 }
 
-/// Recipients in a line of the log. `sterna queue show` lists all.
+/// Maximum number of recipients in a log line. `sterna queue show` lists all of them.
 const LOGGED_RECIPIENTS: usize = 20;
 
 impl Record for Envelope {
@@ -202,7 +204,7 @@ impl Record for Envelope {
 }
 
 impl Envelope {
-    /// Creates the envelope of a message in US-ASCII. `body_domain` encrypts it.
+    /// Creates the envelope of a message in US-ASCII. The key of `body_domain` encrypts the body.
     pub fn new(
         sender: ReversePath,
         recipients: Vec<Recipient>,
@@ -248,14 +250,15 @@ impl Envelope {
         if short.len() <= QUEUE_PAYLOAD_OCTETS { short } else { shortened(0) }
     }
 
-    /// Returns the address that sends the message on to this recipient, if there is one.
+    /// Returns the address that forwards the message to this recipient, if there is one.
     pub fn forwarded_by(&self, recipient: usize) -> Option<&SmtpAddress> {
         let position = u32::try_from(recipient).ok()?;
         let found = self.forwards.iter().find(|forward| forward.recipients.contains(&position));
         found.map(|forward| &forward.address)
     }
 
-    /// Returns what this recipient's copy has of its own, if a mailing list has sent the message on.
+    /// Returns this recipient's own return path and header fields, if a mailing list has distributed the
+    /// message.
     pub fn list_copy(&self, recipient: usize) -> Option<&ListCopy> {
         self.groups.as_ref()?.copies.get(recipient)
     }
@@ -274,7 +277,8 @@ impl Envelope {
         self.verdict_for(domain).is_some_and(|verdict| verdict.action == Action::Junk)
     }
 
-    /// Returns the added header for copies in this domain: with the domain's own X-Spam-Status.
+    /// Returns the added header for copies in this domain. If the domain has its own verdict, its
+    /// X-Spam-Status field replaces the common one.
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
         let added = self.added_header.as_str();
@@ -291,8 +295,8 @@ impl Envelope {
         self.filings.iter().find(|filing| filing.account == account)
     }
 
-    /// Encodes the record for a new queue entry. `Overloaded` if it has so many recipients that their results,
-    /// which are added later, may not fit.
+    /// Encodes the record for a new queue entry. Fails with `Overloaded` if there are so many recipients that
+    /// their delivery results, which are added later, might not fit.
     pub fn new_payload(&self) -> Result<Bytes> {
         let payload = self.payload();
         match payload.len() <= QUEUE_PAYLOAD_OCTETS / 2 {
@@ -318,8 +322,8 @@ impl Envelope {
         shown.map(|recipient| recipient.address.to_string()).collect::<Vec<_>>().join(",")
     }
 
-    /// Makes failed recipients pending again if no DSN reports their failure though one was due. Their addresses are
-    /// resolved again in the next attempt. Returns whether there are any.
+    /// Resets to pending each failed recipient for which a DSN was due but was not sent. The next attempt
+    /// resolves these addresses again. Returns whether any recipient was reset.
     pub fn reopen_unreported(&mut self) -> bool {
         let is_unreported = |one: &&mut Recipient| one.state == RecipientState::Failed && !one.reported;
         let mut has_any = false;
@@ -330,8 +334,8 @@ impl Envelope {
         has_any
     }
 
-    /// Sets a recipient's final state and whether a DSN is due, by NOTIFY (RFC 3461 §4.1); never to the null
-    /// reverse-path.
+    /// Sets a recipient's final state, and decides from NOTIFY (RFC 3461 §4.1) whether a DSN is due. No DSN
+    /// is ever due to the null reverse-path.
     pub fn finish_recipient(&mut self, recipient: usize, state: RecipientState) {
         let nobody = self.sender.is_none();
         if let Some(recipient) = self.recipients.get_mut(recipient) {

@@ -1,4 +1,4 @@
-//! Expands resolved addresses to recipients without duplicates. Pure.
+//! Expands resolved addresses to recipients without duplicates. This module does no I/O.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -23,14 +23,14 @@ pub struct ResolvedRecipient {
     pub accounts: Vec<Arc<Account>>,
     /// Remote addresses that receive the message: the address itself, or those it forwards to.
     pub remote_addresses: Vec<SmtpAddress>,
-    /// Groups among `remote_addresses`. The queue sends the message to their members.
+    /// The entries of `remote_addresses` that are groups. The queue sends the message to their members.
     pub groups: Vec<Arc<AddressGroup>>,
-    /// Forwards to other systems among `remote_addresses`.
+    /// The entries of `remote_addresses` that are forwards to other systems.
     pub external: ExternalForwards,
 }
 
 impl ResolvedRecipient {
-    /// Creates it for a remote address.
+    /// Creates the resolved recipient for a remote address.
     pub fn remote(address: SmtpAddress) -> Self {
         Self {
             remote_addresses: vec![address.clone()],
@@ -43,18 +43,19 @@ impl ResolvedRecipient {
         }
     }
 
-    /// Returns whether the address sends mail on, to other systems or the members of a group.
+    /// Returns whether the address forwards mail, to other systems or to the members of a group.
     pub fn is_forwarded(&self) -> bool {
         !self.groups.is_empty() || self.remote_addresses.iter().any(|address| *address != self.address)
     }
 
-    /// Returns whether the address only forwards to other systems, and no account is on the way.
+    /// Returns whether the address only forwards to other systems, without passing through a local account.
     pub fn has_no_mailbox(&self) -> bool {
         let ExternalForwards { addresses, accounts } = &self.external;
         self.accounts.is_empty() && accounts.is_empty() && addresses.len() == self.remote_addresses.len()
     }
 
-    /// Returns the length of the addresses and ORCPT values that it adds to a queue entry, in octets.
+    /// Returns the length of the addresses and ORCPT values that this recipient adds to a queue entry, in
+    /// octets.
     pub fn queued_octets(&self) -> usize {
         let original = self.original.as_ref().map_or(0, String::len);
         let remote: usize = self.remote_addresses.iter().map(|address| address.to_string().len()).sum();
@@ -62,7 +63,7 @@ impl ResolvedRecipient {
         remote + local + original * (self.accounts.len() + self.remote_addresses.len())
     }
 
-    /// Creates it for an address that the directory resolved.
+    /// Creates the resolved recipient for an address that the directory resolved.
     pub fn local(address: SmtpAddress, accounts: Vec<Arc<Account>>, forwards: &[Address]) -> Self {
         let remote_addresses = forwards.iter().map(SmtpAddress::from).collect();
         Self {
@@ -77,8 +78,8 @@ impl ResolvedRecipient {
     }
 }
 
-/// Returns each account and each remote address once, in order. ORCPT and NOTIFY are those of the first RCPT
-/// that resolves to it.
+/// Returns each account and each remote address once, in order. Each gets the ORCPT and NOTIFY of the first
+/// RCPT that resolves to it.
 pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
     let (mut accounts, mut elsewhere) = (HashSet::new(), HashSet::new());
     let mut recipients = Vec::with_capacity(wanted.len());
@@ -106,7 +107,7 @@ pub fn forwards(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<F
     let mut positions: HashMap<&SmtpAddress, u32> =
         remote.map(|(recipient, position)| (&recipient.address, position)).collect();
     let forward = |one: &ResolvedRecipient| {
-        // An address belongs to the first one that resolves to it, as in `expand`.
+        // As in `expand`, a remote address is attributed to the first RCPT that resolves to it.
         let own =
             one.remote_addresses.iter().filter_map(|address| Some((address, positions.remove(address)?)));
         let recipients: Vec<u32> =

@@ -1,4 +1,4 @@
-//! Why a recipient was not delivered: the common form of storage errors and other servers' replies.
+//! Delivery failures for a recipient, in one form for both storage errors and other servers' replies.
 
 use sterna_storage::Error;
 
@@ -30,7 +30,7 @@ impl RecipientFailure {
         Self { is_temporary: false, status: status.to_owned(), text: text.into(), host }
     }
 
-    /// Creates it from a server's reply; one that is neither 4xx nor 5xx counts as temporary.
+    /// Creates a failure from a server's reply. A reply that is neither 4xx nor 5xx counts as temporary.
     pub fn from_reply(reply: &PeerReply, host: &str) -> Self {
         let is_temporary = !reply.is_permanent();
         let class = if is_temporary { 4 } else { 5 };
@@ -47,7 +47,7 @@ impl RecipientFailure {
         Self { is_temporary: false, status: self.status.replacen('4', "5", 1), ..self }
     }
 
-    /// Returns the same failure as one after which a retry may succeed.
+    /// Returns the same failure as a temporary one.
     #[must_use]
     pub fn into_temporary(self) -> Self {
         Self { is_temporary: true, status: self.status.replacen('5', "4", 1), ..self }

@@ -6,7 +6,8 @@ use sterna_storage::types::{AccountId, Flags, Keyword, MailboxId, SystemFlag, Sy
 
 use crate::sieve::HeaderEdit;
 
-/// The copies for one account, in place of the one in INBOX. Without copies, the message is discarded.
+/// The copies that a script files for one account, which replace the default copy in INBOX. If there are no
+/// copies, the message is discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filing {
     /// The account.
@@ -20,11 +21,11 @@ pub struct Filing {
 /// One copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FiledCopy {
-    /// The mailbox; `None` for the one that mail goes to without a script.
+    /// The mailbox; `None` for the default mailbox (INBOX or Junk).
     pub mailbox: Option<MailboxId>,
     /// Flags as the script wrote them.
     pub flags: Vec<String>,
-    /// How many of the header changes this copy has.
+    /// Number of leading entries of [`Filing::edits`] that apply to this copy.
     pub edits: u32,
 }
 

@@ -1,5 +1,5 @@
-//! First delivery attempt for a message that this node has just queued: serves the local recipients, in
-//! parallel with the reply. Everything else is left to the queue worker.
+//! First delivery attempt for a message that this node has just queued. It delivers to the local recipients
+//! while the SMTP reply is being sent. Everything else is left to the queue worker.
 
 use bytes::Bytes;
 use sterna_storage::queue::{Claim, Queue};

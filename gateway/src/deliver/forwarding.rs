@@ -1,5 +1,5 @@
-//! Restricts forwarding to other systems by the result of the checks: junk never leaves, and mail that the next server
-//! may refuse for DMARC leaves a copy.
+//! Restricts forwarding to other systems according to the result of the checks. Junk is not forwarded. If the
+//! next server may refuse a message for DMARC, accounts that only forward keep a local copy.
 
 use std::collections::HashSet;
 
@@ -19,7 +19,7 @@ const JUNK_HELD: &str = "junk is not forwarded, and the address has no mailbox h
 /// Why a message is not simply forwarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restriction {
-    /// It is junk: other servers would take this one for its source.
+    /// The message is junk. Other servers would regard this server as its source.
     Junk,
     /// DMARC fails at the next server.
     FailsDmarc,
@@ -28,14 +28,15 @@ pub enum Restriction {
 /// What restrictions have changed for one queue entry.
 #[derive(Debug, Default)]
 pub struct RestrictedForwards {
-    /// Recipients of junk that no mailbox here takes in their place.
+    /// Remote recipients of junk that are put on hold, because no local mailbox receives the message instead.
     held: HashSet<SmtpAddress>,
     steps: Vec<StepBuilder>,
 }
 
 impl RestrictedForwards {
-    /// Restricts the destinations of `address`: its own resolution, or those of a group's members. Accounts that only
-    /// forward get a copy. For junk, addresses at other systems are removed if another destination is left.
+    /// Applies a restriction to `destinations`, which are what `address` resolves to or, for a group, what
+    /// its members resolve to. Accounts that only forward get a local copy. For junk, addresses at other
+    /// systems are removed if another destination remains.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -63,8 +64,9 @@ impl RestrictedForwards {
         }
     }
 
-    /// Fails the recipients of junk that were not removed, without a report: its sender may be forged. The worker then
-    /// puts the entry on hold, and forwards the message if an administrator releases it.
+    /// Marks the remote recipients of junk that `restrict` did not remove as failed. No DSN is sent, because
+    /// the sender may be forged. The worker then puts the entry on hold, and forwards the message if an
+    /// administrator releases it.
     pub fn hold(&self, envelope: &mut Envelope) {
         for at in 0..envelope.recipients.len() {
             let recipient = &envelope.recipients[at];
@@ -72,7 +74,8 @@ impl RestrictedForwards {
                 let (failure, now) =
                     (RecipientFailure::permanent("5.7.1", JUNK_HELD, None), recipient.next_attempt);
                 envelope.record_failure(at, failure, now);
-                // Also where no report is due: the entry must not end.
+                // Mark the recipient as unreported even if no DSN is due, so that the entry is not removed as
+                // done.
                 envelope.recipients[at].reported = false;
                 envelope.was_held = true;
             }
@@ -85,14 +88,14 @@ impl RestrictedForwards {
     }
 }
 
-/// Returns the step for junk that `address` does not send on to `targets`.
+/// Returns the trace step for junk that `address` does not forward to `targets`.
 pub fn not_forwarded(address: &SmtpAddress, targets: impl Iterator<Item = String>) -> StepBuilder {
     let step = steps::step("not_forwarded").with("recipient", address.to_string());
     let targets: Vec<String> = targets.take(TRACE_RECIPIENTS).collect();
     step.with("to", targets.join(", ")).with("reason", "judged as junk")
 }
 
-/// Returns the step for an account that keeps a message although it only forwards.
+/// Returns the trace step for an account that keeps a copy although it is set to only forward.
 pub fn copy_kept(account: String) -> StepBuilder {
     steps::step("copy_kept").with("account", account).with("reason", "DMARC fails at the next server")
 }

@@ -1,4 +1,4 @@
-//! What a queue entry knows of the groups that the message goes through. Part of the envelope, and stored like it.
+//! The state of a queued message's delivery through address groups. It is stored as part of the envelope.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage::directory::MemberCursor;
@@ -6,18 +6,21 @@ use sterna_storage::types::Address;
 
 use crate::smtp::codec::SmtpAddress;
 
-/// The way of a message through groups.
+/// Progress of a message through address groups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupDelivery {
-    /// Recipients that are groups, by position, with the last member for whom the message is queued.
+    /// For each recipient that is a group: its position, and the last member for which the message has been
+    /// queued.
     pub progress: Vec<(u32, MemberCursor)>,
-    /// Groups that have sent it on, so that groups which are members of each other do not multiply it.
+    /// Groups that have already distributed the message. This prevents duplicates if groups contain each
+    /// other.
     pub passed: Vec<Address>,
-    /// What each recipient's copy has of its own, by position; empty unless a mailing list has sent it on.
+    /// The member-specific parts of each recipient's copy, by position. Empty unless a mailing list has
+    /// distributed the message.
     pub copies: Vec<ListCopy>,
 }
 
-/// What the copy for one member of a mailing list has of its own.
+/// The parts of a mailing list message that are specific to one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListCopy {
     /// Reverse-path, which names the member.

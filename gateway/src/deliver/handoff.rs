@@ -1,5 +1,6 @@
-//! Passes new queue entries to the worker of this node, already claimed. That saves the search for due entries, and
-//! the commit that claims them. While the worker does not run or is behind, entries wait in the queue for any node.
+//! Passes new queue entries to the worker of this node, already claimed. This saves the scan for due entries
+//! and the commit that would claim them. If the worker is not running or has fallen behind, entries wait in
+//! the queue for any node.
 
 use parking_lot::Mutex;
 use sterna_storage::queue::Claim;
@@ -12,7 +13,8 @@ use crate::limits::QUEUE_HANDED_OVER;
 pub(crate) struct Handoff(Mutex<Option<Sender<Claim>>>);
 
 impl Handoff {
-    /// Opens the channel. The caller must process every claim, also those that arrive after it has closed the receiver.
+    /// Opens the channel. The caller must process every claim, including those that arrive after it has
+    /// closed the receiver.
     pub(crate) fn open(&self) -> Receiver<Claim> {
         let (sender, receiver) = mpsc::channel(QUEUE_HANDED_OVER);
         *self.0.lock() = Some(sender);

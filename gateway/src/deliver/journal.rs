@@ -1,5 +1,6 @@
-//! Copies of messages for the archives of their domains (journaling). Each copy is a queue entry of its own, written with
-//! the message's entry, and shares its body. Fields in front of the message name its envelope.
+//! Copies of messages for the archives of their domains (journaling). Each copy is a separate queue entry
+//! that is committed with the message's entry and shares its body. Header fields prepended to the copy record
+//! the original envelope.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,8 +31,8 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Looks up the archives of these domains, which are those of the sender and the recipients. `recipients`: as in
-    /// RCPT; they are copied only if there is an archive.
+    /// Looks up the archives of `domains`, which are the domains of the sender and the recipients.
+    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive.
     pub async fn new<'a>(
         directory: &Directory,
         domains: impl Iterator<Item = DomainId>,
@@ -71,7 +72,8 @@ impl Journal {
     }
 }
 
-/// Resolves the address of an archive. One that does not exist here fails in the queue, which reports it.
+/// Resolves the address of an archive. An unknown local address is queued anyway, so that the queue reports
+/// the failure.
 async fn recipients(directory: &Directory, archive: &Address, now: Timestamp) -> Result<Vec<Recipient>> {
     let to = SmtpAddress::from(archive);
     let wanted = match directory.resolve(archive).await? {
@@ -93,7 +95,7 @@ fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str
     }
 }
 
-/// Returns the fields that name the envelope, in parts of limited length.
+/// Returns the header fields that record the envelope, split into parts of limited length.
 fn headers(sender: String, recipients: &[SmtpAddress]) -> Vec<String> {
     let from = format!("X-Envelope-From: <{sender}>\r\n");
     let mut parts = vec![from.clone()];

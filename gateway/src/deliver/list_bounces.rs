@@ -1,11 +1,11 @@
-//! Counts failed mail to the members of mailing lists.
+//! Counts bounces for the members of mailing lists.
 
 use sterna_storage::directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage::types::Address;
 
 use super::envelope::{Envelope, RecipientState};
 
-/// Records that mail of the list to this member has failed for good. The member may be suspended then.
+/// Records that the list's mail to this member has failed permanently. This may suspend the member.
 pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address) {
     let list_address = &list.address;
     match directory.record_member_bounce(list, member).await {
@@ -15,7 +15,8 @@ pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address
     }
 }
 
-/// Records the failures of a message that a mailing list has sent on, before they are reported to its owners.
+/// Records the failed recipients of a mailing list message as bounces, before they are reported to the list's
+/// owners.
 pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
     for (position, recipient) in envelope.recipients.iter().enumerate() {
         if recipient.state != RecipientState::Failed || recipient.reported {

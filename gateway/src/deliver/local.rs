@@ -30,13 +30,13 @@ const MAIL_FILTER: &str = "mail filter";
 
 /// A message in memory, ready for delivery.
 pub struct LoadedMessage {
-    /// Without the envelope's added header.
+    /// The message, without the envelope's added header.
     octets: Bytes,
     /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
     summary: Bytes,
     /// The body of its queue entry, shared by the copies in [`Envelope::body_domain`].
     queued_body: Option<BodyRef>,
-    /// Whether its header was changed for a single copy; it then contains the envelope's added header.
+    /// Whether the header was edited for a single copy. If so, `octets` includes the envelope's added header.
     is_edited: bool,
     /// Reserved for `octets`.
     _memory: Option<Reservation>,
@@ -47,7 +47,7 @@ struct Place {
     operation: OperationId,
     target: MailboxTarget,
     flags: Flags,
-    /// What has decided on the mailbox, for the message trace.
+    /// Why this mailbox was chosen, for the message trace.
     reason: &'static str,
 }
 
@@ -62,8 +62,8 @@ impl LoadedMessage {
     }
 }
 
-/// Body shared by the copies in one domain, written when the first of them needs it. An error is shared too:
-/// each further copy would only wait for the same one.
+/// Body shared by the copies in one domain, written when the first of them needs it. A write error is shared
+/// too, because each further copy would only wait and then fail in the same way.
 type DomainBody = Arc<OnceCell<Result<StagedBody>>>;
 
 /// The copy for one local recipient.
@@ -90,9 +90,9 @@ impl LocalDelivery {
         Self { bodies, mail, trace }
     }
 
-    /// Delivers a queued message to the local ones among the recipients at `positions`. Marks those that
-    /// succeed as delivered and returns the others with their failures; the caller decides when to retry.
-    /// Awaits `message` only if there is a local recipient.
+    /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
+    /// recipients as delivered, and returns the failed ones with their failures; the caller decides when to
+    /// retry. Awaits `message` only if there is a local recipient.
     pub async fn deliver(
         &self,
         id: QueueId,
@@ -136,8 +136,8 @@ impl LocalDelivery {
         failures
     }
 
-    /// Delivers a message that has no queue entry and a single recipient. The first error ends it, and the
-    /// message is then not accepted.
+    /// Delivers a message that has no queue entry and a single recipient. There is no retry: after an error
+    /// the message is not accepted.
     pub(super) async fn deliver_unqueued(
         &self,
         id: QueueId,
@@ -146,14 +146,16 @@ impl LocalDelivery {
     ) -> Result<()> {
         for copy in local_copies(id, envelope, 0..envelope.recipients.len()) {
             let recipient = copy.recipient;
-            // Nothing repeats this delivery later, and another message may have the same queue id.
+            // The operation id is random, because this delivery is never repeated and another message may
+            // have the same queue id.
             self.deliver_copy(OperationId::random(), envelope, message, copy).await?;
             metrics::delivered(&envelope.recipients[recipient].target);
         }
         Ok(())
     }
 
-    /// Stores the copies of one recipient: one in INBOX, or those that its script has decided.
+    /// Stores the copies for one recipient: one in the default mailbox, or those that the recipient's script
+    /// has filed.
     async fn deliver_copy(
         &self,
         operation: OperationId,
@@ -172,7 +174,7 @@ impl LocalDelivery {
             self.trace.record(step.of(copy.id));
         }
         for (number, filed) in filing.copies.iter().enumerate() {
-            // The first copy has the id that it would have without a script.
+            // The first copy uses the operation id that it would have without a script.
             let operation = match number {
                 0 => operation,
                 _ => OperationId::derived(&[&operation.0, &(number as u64).to_be_bytes()]),
@@ -243,7 +245,8 @@ impl LocalDelivery {
     }
 }
 
-/// Returns the mailbox of a copy for which no script decides, and the reason for the message trace.
+/// Returns the default mailbox, which is used unless a script names another, and the reason for the message
+/// trace.
 fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'static str) {
     match envelope.is_junk(domain) {
         true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
@@ -276,7 +279,7 @@ fn local_copies(
 ) -> Vec<LocalCopy> {
     let mut bodies: HashMap<DomainId, DomainBody> = HashMap::new();
     let copy = |recipient: usize| match envelope.recipients[recipient].target {
-        // Rejected by the recipient's script.
+        // This recipient's script has rejected the message.
         _ if envelope.recipients[recipient].is_final() => None,
         DeliveryTarget::Local { account, domain } => {
             let domain_body = bodies.entry(domain).or_default().clone();

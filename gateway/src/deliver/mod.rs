@@ -1,10 +1,13 @@
 //! Turns accepted messages into mailbox copies and queue entries.
 //!
-//! Reading order: [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`] (resolved addresses to recipients
-//! without duplicates, pure), [`forwarding`] (what the checks mean for forwards), [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (those that this server writes), [`journal`] (copies for archives), the reservation of queue
-//! ids, [`LocalDelivery`] (copies for local accounts), the first attempt for a queued message, its handoff to the worker, the end of its
-//! claim, [`redirect`] (new recipients for queued mail), [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports) and [`storage_reply`]
-//! (SMTP replies for storage errors).
+//! Reading order: [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
+//! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
+//! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
+//! generates), [`journal`] (copies for archives), `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
+//! for local accounts), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
+//! to the worker), `claim_end` (retries the end of a claim), [`redirect`] (new recipients for queued mail),
+//! [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports) and [`storage_reply`] (SMTP
+//! replies for storage errors).
 
 mod accept;
 mod automatic;

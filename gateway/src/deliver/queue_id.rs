@@ -1,6 +1,6 @@
-//! Keeps queue ids unique. An id has 36 random bits beside its millisecond, so two messages can draw the same
-//! one. The first that is queued reserves it; the id stays reserved after the message is delivered, since the
-//! operation ids of its copies are derived from it.
+//! Keeps queue ids unique. An id consists of a millisecond timestamp and 36 random bits, so two messages can
+//! draw the same id. The first message to be queued reserves it. The id stays reserved after the message is
+//! delivered, since the operation ids of its copies are derived from it.
 
 use sterna_storage::kv::{Transaction, idempotency};
 use sterna_storage::limits::OPERATION_RETENTION;
@@ -14,8 +14,8 @@ pub(super) fn reservation(id: QueueId) -> OperationId {
     OperationId::derived(&[b"accept", &id.0])
 }
 
-/// Reserves the id of an entry that the transaction adds. `Exists` if a message was queued under it: the
-/// caller must create the entry again, with another id.
+/// Reserves the id of an entry that the transaction adds. Fails with `Exists` if a message was already queued
+/// under this id; the caller must then create the entry again with another id.
 pub async fn reserve(tx: &mut Transaction, entry: &Entry) -> Result<()> {
     let operation = reservation(entry.id);
     if idempotency::load_result::<BodyId>(tx, operation).await?.is_some() {

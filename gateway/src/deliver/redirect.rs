@@ -1,4 +1,4 @@
-//! Sends queued mail to another address, as an administrator asks.
+//! Redirects queued mail to another address at an administrator's request.
 
 use std::collections::HashSet;
 use std::str::FromStr;
@@ -52,7 +52,7 @@ impl RedirectTarget {
         now: Timestamp,
         is_selected: impl Fn(&Recipient) -> bool,
     ) -> Vec<Redirected> {
-        // Groups whose members have got a part of their copies.
+        // Groups that have already queued copies for some of their members are not redirected.
         let begun: HashSet<usize> =
             envelope.groups.iter().flat_map(|groups| &groups.progress).map(|(at, _)| *at as usize).collect();
         let is_replaced = |at: &usize| {
@@ -70,11 +70,12 @@ impl RedirectTarget {
             let Some(to) = self.address_for(&recipient.address) else { continue };
             redirected.push(Redirected { from: recipient.address.clone(), to: to.clone() });
             envelope.smtp_utf8 |= !to.is_ascii();
-            // The worker resolves remote recipients, and so finds local ones.
+            // The worker resolves remote recipients again, so `Remote` is also correct for a local address.
             let new = Recipient::new(to.clone(), DeliveryTarget::Remote, now);
             *recipient = Recipient { original: recipient.original.take(), notify: recipient.notify, ..new };
             if !served.insert(to) {
-                // Not `Delivered`: a later redirect would conclude that the address has the message.
+                // The duplicate is marked as failed. If it were `Delivered`, a later redirect would conclude
+                // that the address has the message.
                 envelope.record_failure(at, RecipientFailure::permanent("5.0.0", DUPLICATE, None), now);
                 envelope.recipients[at].reported = true;
             }

@@ -20,7 +20,7 @@ pub async fn sign(
     sign_with_fields(directory, signers, name, String::new(), message).await
 }
 
-/// As [`sign`], for a message with further fields in front of it, each with its CRLF.
+/// Works like [`sign`], for a message that is preceded by the header fields in `front`, each with its CRLF.
 pub async fn sign_with_fields(
     directory: &Directory,
     signers: &dkim::SignerCache,

@@ -1,5 +1,5 @@
-//! DNS lookups: the mail hosts of a domain in their order, and records for the checks of incoming mail.
-//! Dynamic updates, for challenges of a certificate authority and for the records of mail domains.
+//! DNS lookups for the ordered mail hosts of a domain and for the checks of incoming mail. Also dynamic DNS
+//! updates, which publish ACME challenges and the records of mail domains.
 
 mod mx;
 mod name_servers;

@@ -26,7 +26,7 @@ pub struct HostOrder {
 /// Why a domain has no mail hosts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RouteError {
-    /// By its DNS records the domain cannot receive mail: the message is returned.
+    /// The domain's DNS records show that it cannot receive mail, so the message is bounced.
     #[error("{text} ({status})")]
     Permanent {
         /// The enhanced status code (RFC 3463, RFC 7505).
@@ -54,7 +54,7 @@ impl RouteError {
     }
 }
 
-/// Orders the MX records of `domain` by preference, those with equal preference at random. If `is_own`
+/// Orders the MX records of `domain` by preference, and records with equal preference at random. If `is_own`
 /// matches a host, keeps only hosts with a lower preference value, which prevents loops. Without records the
 /// domain itself is the host.
 pub fn order_hosts(

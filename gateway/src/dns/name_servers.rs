@@ -1,5 +1,5 @@
-//! Asks name servers in order, as the system's resolver does (resolv.conf(5)): the next one only if the one
-//! before does not answer or reports a failure of its own.
+//! Queries name servers in order, as the system's resolver does (resolv.conf(5)). The next server is queried
+//! only if the previous one does not answer or returns an error.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -26,8 +26,8 @@ const PORT: u16 = 53;
 pub(super) enum ServerSource {
     /// The configuration.
     Fixed(Vec<SocketAddr>),
-    /// A file such as `/etc/resolv.conf`. A lookup reads it again if the last reading is older than
-    /// [`limits::DNS_FILE_AGE`].
+    /// A file such as `/etc/resolv.conf`. A lookup reloads the file if it was last read more than
+    /// [`limits::DNS_FILE_AGE`] ago.
     File(PathBuf),
 }
 
@@ -45,7 +45,8 @@ pub(super) struct NameServers {
 
 struct ServerList {
     addresses: Vec<SocketAddr>,
-    /// One for each address: a resolver with several servers takes the first reply of any.
+    /// One resolver per address, because a resolver with several servers would take the first reply from any
+    /// of them instead of keeping their order.
     servers: Vec<NameServer>,
 }
 
@@ -56,7 +57,8 @@ struct NameServer {
 }
 
 impl NameServer {
-    /// Returns whether it lately did not answer, so that asking it would cost a timeout.
+    /// Returns whether this server recently failed to answer, so that a query would probably run into the
+    /// timeout.
     fn is_silent(&self) -> bool {
         self.silent_at.lock().is_some_and(|at| at.elapsed() < limits::DNS_SILENT_SERVER)
     }
@@ -96,7 +98,8 @@ fn name_server(server: SocketAddr) -> NameServerConfig {
 }
 
 impl NameServers {
-    /// Sends no queries. A file that cannot be read counts as empty until it can.
+    /// Creates the list without sending queries. An unreadable file counts as empty until it becomes
+    /// readable.
     pub(super) fn new(
         source: ServerSource,
         mut options: ResolverOpts,
@@ -111,11 +114,11 @@ impl NameServers {
         Ok(Self { source, options, retries, current, read_at: Mutex::new(Instant::now()) })
     }
 
-    /// Returns the first answer. That there are no such records, or no such name, is an answer too.
+    /// Returns the first answer. A negative response (NODATA or NXDOMAIN) also counts as an answer.
     pub(super) async fn lookup(&self, name: &Name, kind: RecordType) -> Result<Lookup, NetError> {
         let list = self.current().await;
         let mut asked: Vec<&NameServer> = list.servers.iter().collect();
-        // Keeps the order otherwise.
+        // Silent servers go last. The sort is stable, so the configured order is otherwise kept.
         asked.sort_by_key(|server| server.is_silent());
         let mut failure = NetError::NoConnections;
         for _ in 0..=self.retries {
@@ -175,7 +178,7 @@ impl NameServers {
     }
 }
 
-/// Returns the servers that the text of a resolv.conf(5) names, or that of this machine if there are none.
+/// Returns the name servers listed in the text of a resolv.conf(5), or localhost if it lists none.
 fn named_servers(text: &[u8]) -> Vec<SocketAddr> {
     let text = String::from_utf8_lossy(text);
     let server = |line: &str| -> Option<SocketAddr> {

@@ -1,4 +1,5 @@
-//! Lookups for the checks of incoming mail: TXT, PTR, MX and addresses, without a choice of mail hosts.
+//! Lookups for the checks of incoming mail: TXT, PTR, MX and address records. Mail hosts are not selected
+//! here.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ pub type Records<T> = Result<Vec<T>, LookupError>;
 /// A CAA record (RFC 8659 §4.1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CaaRecord {
-    /// Whether an authority that does not know the tag must not issue.
+    /// Whether a certificate authority that does not understand the tag must refuse to issue certificates.
     pub is_critical: bool,
     /// In lower case, such as `issue`.
     pub tag: String,
@@ -103,7 +104,7 @@ impl Resolver {
         kind: RecordType,
         value: impl Fn(&RData) -> Option<T>,
     ) -> Records<T> {
-        // What is no name in DNS has no records.
+        // A string that is not a valid DNS name has no records.
         let Some(parsed) = dns_name(name) else { return Ok(Vec::new()) };
         let failed = || LookupError { name: name.to_owned() };
         if self.silence.is_open() {
@@ -122,8 +123,9 @@ impl Resolver {
         }
     }
 
-    /// Asks for the root, which every resolver knows. The servers of the domain that was asked for may be the
-    /// only ones that do not answer.
+    /// Tests the name servers with a query for the root zone, which every resolver can answer. A timeout
+    /// alone does not prove that they are down: the authoritative servers of the queried domain may be the
+    /// ones that do not answer.
     fn test_name_servers(&self) {
         if !self.silence.begin_test() {
             return;
@@ -144,13 +146,14 @@ impl Resolver {
 
 /// Returns a name in lower case, without the final dot.
 pub(super) fn host_name(name: &Name) -> String {
-    // Not `to_ascii`, which escapes unusual characters: the name is looked up again.
+    // `to_ascii` is not used, because it escapes unusual characters and the name must be usable in further
+    // lookups.
     let labels: Vec<_> = name.iter().map(String::from_utf8_lossy).collect();
     labels.join(".").to_ascii_lowercase()
 }
 
-/// Returns the absolute name, whatever characters its labels have. `None` if a label is empty or too long, or
-/// the name is.
+/// Returns the absolute name; its labels may contain any characters. Returns `None` if a label is empty or
+/// too long, or if the whole name is too long.
 pub(super) fn dns_name(name: &str) -> Option<Name> {
     let name = name.strip_suffix('.').unwrap_or(name);
     let labels: Vec<&[u8]> = name.split('.').map(str::as_bytes).collect();

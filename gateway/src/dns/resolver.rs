@@ -133,7 +133,8 @@ impl Resolver {
         }
     }
 
-    /// Looks up the addresses of a configured relay host, which may be a loopback address in any case.
+    /// Looks up the addresses of a configured relay host. Loopback addresses are allowed here regardless of
+    /// the `loopback` setting.
     pub async fn host(&self, host: &str) -> Result<MailHost, RouteError> {
         let addresses = match host.parse::<IpAddr>() {
             Ok(address) => vec![address],
@@ -143,7 +144,7 @@ impl Resolver {
             },
         };
         if addresses.is_empty() {
-            // A temporary failure: an operator can correct the name.
+            // The failure is temporary, because an operator can correct the name.
             return Err(RouteError::temporary("4.4.4", format!("host {host} has no address")));
         }
         Ok(MailHost { host: host.to_owned(), addresses })
@@ -219,7 +220,7 @@ fn unanswered(name: &str, error: &NetError) -> RouteError {
     RouteError::temporary("4.4.3", format!("DNS lookup of {name} failed"))
 }
 
-/// Alternates between the two lists, so that a broken IPv4 or IPv6 network costs one attempt.
+/// Alternates between the two lists, so that a broken IPv4 or IPv6 network costs only one attempt.
 pub(crate) fn interleave(first: Vec<IpAddr>, second: Vec<IpAddr>) -> Vec<IpAddr> {
     let (mut first, mut second) = (first.into_iter(), second.into_iter());
     let mut addresses = Vec::new();

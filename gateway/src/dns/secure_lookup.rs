@@ -1,5 +1,5 @@
-//! Lookups that need signed answers (DNSSEC). The name server validates them and sets the AD flag: it must be on this
-//! machine, or in a trusted network.
+//! Lookups that need signed answers (DNSSEC). The name server validates the answers and sets the AD flag. The
+//! flag itself is not authenticated, so the name server must be on this machine or in a trusted network.
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,8 +29,8 @@ impl ValidatedAnswer {
 }
 
 impl Resolver {
-    /// Looks up records with their validation status, or returns an answer that is still valid. Asks the name servers in
-    /// order until one answers.
+    /// Looks up records with their validation status, or returns a cached answer that has not expired.
+    /// Queries the name servers in order until one answers.
     pub async fn validated(&self, name: &str, kind: RecordType) -> Result<ValidatedAnswer, LookupError> {
         let failed = || LookupError { name: name.to_owned() };
         let parsed = query_name(name).ok_or_else(failed)?;
@@ -50,7 +50,7 @@ impl Resolver {
         Err(failed())
     }
 
-    /// As [`Self::validated`], but asks the name servers in any case.
+    /// Works like [`Self::validated`], but discards any cached answer first.
     pub async fn validated_now(&self, name: &str, kind: RecordType) -> Result<ValidatedAnswer, LookupError> {
         if let Some(parsed) = query_name(name) {
             for server in self.servers.addresses().await {
@@ -60,7 +60,8 @@ impl Resolver {
         self.validated(name, kind).await
     }
 
-    /// Returns whether the name servers validate answers, by the root zone, which is signed.
+    /// Returns whether the name servers validate DNSSEC. The test is a query for the root zone, which is
+    /// signed.
     pub async fn validates(&self) -> Result<bool, LookupError> {
         Ok(self.validated_now(".", RecordType::SOA).await?.is_secure)
     }
@@ -75,7 +76,7 @@ async fn ask(server: SocketAddr, name: Name, kind: RecordType) -> io::Result<(Me
     let mut question = Message::query();
     question.add_query(Query::query(name, kind));
     question.metadata.recursion_desired = true;
-    // Asks for this flag in the answer (RFC 6840 §5.7).
+    // Setting AD in the query requests the AD flag in the answer (RFC 6840 §5.7).
     question.metadata.authentic_data = true;
     let octets = question.to_bytes().map_err(io::Error::other)?;
     let length = u16::try_from(octets.len()).map_err(io::Error::other)?;
@@ -91,7 +92,8 @@ async fn ask(server: SocketAddr, name: Name, kind: RecordType) -> io::Result<(Me
     }
 }
 
-/// Returns the answer and how long it is valid; `None` for an error: SERVFAIL also stands for a failed validation.
+/// Returns the answer and its time to live, or `None` for an error response. A failed validation is reported
+/// as SERVFAIL, and so is an error too.
 fn read(answer: &Message, kind: RecordType) -> Option<(ValidatedAnswer, Duration)> {
     if !matches!(answer.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain) {
         return None;

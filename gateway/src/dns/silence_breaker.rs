@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 
 use crate::limits;
 
-/// Stops lookups for a while if no name server answers at all, so that mail does not wait for each of them.
+/// Makes lookups fail at once for a while if no name server answers, so that mail does not wait for a timeout
+/// in every lookup.
 #[derive(Default)]
 pub(super) struct SilenceBreaker {
     state: Mutex<BreakerState>,

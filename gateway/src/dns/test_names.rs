@@ -1,4 +1,4 @@
-//! A name server on loopback that knows any names and can fail for some of them.
+//! A name server on loopback that serves arbitrary names and can fail lookups for some of them.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -10,7 +10,8 @@ use tokio::net::UdpSocket;
 
 use super::{DnsConfig, Resolver};
 
-/// A record by its type. `None` instead of the data, or of both, means that lookups fail.
+/// A record type with its data. `Some((type, None))` makes lookups of that type fail, and `None` makes
+/// lookups of any type fail.
 type TestRecord = Option<(RecordType, Option<RData>)>;
 
 /// Records by name in lower case.
@@ -25,8 +26,8 @@ impl TestNames {
         names.resolver().await
     }
 
-    /// Adds a record. Its value `TIMEOUT` lets lookups of this type fail; with the type `TIMEOUT`, of any
-    /// type.
+    /// Adds a record. The value `TIMEOUT` makes lookups of this type fail. The type `TIMEOUT` makes lookups
+    /// of any type fail.
     pub(crate) fn add(&mut self, name: &str, kind: &str, value: &str) {
         if kind == "TXT" && value != "TIMEOUT" {
             return self.add_text(name, &[value]);

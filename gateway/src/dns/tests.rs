@@ -1,4 +1,4 @@
-//! The order of hosts by itself, and lookups at a real name server.
+//! Tests of the order of hosts without DNS, and of lookups at a real name server.
 
 use std::net::SocketAddr;
 

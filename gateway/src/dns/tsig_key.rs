@@ -15,13 +15,13 @@ const FUDGE_SECONDS: u16 = 300;
 #[derive(Clone)]
 pub struct TsigKey(pub(super) TSigner);
 
-/// Why a text is no TSIG key.
+/// Why a text is not a TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TsigKeyError {
-    /// The text has neither form.
+    /// The text is in neither of the two supported formats.
     #[error("not a TSIG key: expected the output of tsig-keygen, or ALGORITHM:NAME:SECRET")]
     Form,
-    /// The name is no domain name.
+    /// The name is not a domain name.
     #[error("invalid name of the TSIG key: {0}")]
     Name(String),
     /// The algorithm is unknown or weak.
@@ -35,8 +35,8 @@ pub enum TsigKeyError {
 impl FromStr for TsigKey {
     type Err = TsigKeyError;
 
-    /// Reads `key "NAME" { algorithm ALGORITHM; secret "SECRET"; };` (BIND's `tsig-keygen`), or a line
-    /// `ALGORITHM:NAME:SECRET`, also behind `#` (Knot DNS' `keymgr -t`).
+    /// Parses `key "NAME" { algorithm ALGORITHM; secret "SECRET"; };` (BIND's `tsig-keygen`), or a line
+    /// `ALGORITHM:NAME:SECRET` that may begin with `#` (Knot DNS' `keymgr -t`).
     fn from_str(text: &str) -> Result<Self, TsigKeyError> {
         let (algorithm, name, secret) = triple(text).or_else(|| clause(text)).ok_or(TsigKeyError::Form)?;
         let owner = Name::from_ascii(name).map_err(|_| TsigKeyError::Name(name.to_owned()))?;

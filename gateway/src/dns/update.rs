@@ -15,7 +15,7 @@ use super::tsig_key::TsigKey;
 use crate::limits::DNS_UPDATE_TIMEOUT;
 use crate::net::with_timeout;
 
-/// Time to live of the records, in seconds. They are read once.
+/// Time to live of the records, in seconds. It is short, because each record is read only once.
 const TTL: u32 = 60;
 
 /// Changes records at the primary name server of their zones.
@@ -106,13 +106,14 @@ impl DnsUpdater {
         soa.map(|record| record.name.clone()).ok_or_else(|| UpdateError::NoZone(self.server, name.clone()))
     }
 
-    /// Signs and sends an update. `name` is for errors.
+    /// Signs and sends an update. `name` is used only in error messages.
     pub(super) async fn update(&self, mut update: Message, name: &str) -> Result<(), UpdateError> {
         let invalid = |error: String| UpdateError::Answer(self.server, error);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let verifier = update.finalize(&self.key.0, now).map_err(|error| invalid(error.to_string()))?;
         let octets = self.exchange(&update).await?;
-        // Errors about the key are not signed.
+        // Check the response code before the signature, because responses that report a key error are not
+        // signed.
         let code = self.read(&octets)?.response_code;
         if code != ResponseCode::NoError {
             return Err(self.refused(format!("an update of {name}"), code));
@@ -131,7 +132,8 @@ impl DnsUpdater {
             .map_err(|error: DecodeError| UpdateError::Answer(self.server, error.to_string()))
     }
 
-    /// Sends a message over TCP and returns the answer, both with their length before them (RFC 1035 §4.2.2).
+    /// Sends a message over TCP and returns the answer. On the wire each is prefixed with its length
+    /// (RFC 1035 §4.2.2).
     async fn exchange(&self, message: &Message) -> Result<Vec<u8>, UpdateError> {
         let octets = message.to_bytes().map_err(|error| UpdateError::Record(error.to_string()))?;
         let length = u16::try_from(octets.len()).map_err(|error| UpdateError::Record(error.to_string()))?;

@@ -18,8 +18,8 @@ pub struct ValidatedAnswer {
     pub is_secure: bool,
     /// The records; empty if there are none, or no such name.
     pub records: Vec<RData>,
-    /// The name that has them, in lower case and without the final dot. It differs from the one in the query if that is an
-    /// alias. Empty without records.
+    /// The owner name of the records, in lower case and without the final dot. It differs from the queried
+    /// name if that name is a CNAME. Empty if there are no records.
     pub owner: String,
 }
 
@@ -68,7 +68,8 @@ impl Default for ValidatedCache {
 }
 
 impl ValidatedCache {
-    /// Returns the cached answer, or that of `ask`. Concurrent callers wait for the same answer. Errors are not cached.
+    /// Returns the cached answer, or runs `ask` and caches its answer. Concurrent callers wait for the same
+    /// answer. Errors are not cached.
     pub(super) async fn get_or_ask<E: Send + Sync + 'static>(
         &self,
         query: ServerQuery,
@@ -83,8 +84,8 @@ impl ValidatedCache {
     }
 }
 
-/// Returns how long an answer may be used: as long as each of its records, or as the zone says about missing ones (RFC 2308
-/// §5).
+/// Returns how long an answer may be cached: the shortest TTL of its records or, for a negative answer, the
+/// zone's negative TTL (RFC 2308 §5).
 pub(super) fn time_to_live(answer: &Message, has_records: bool) -> Duration {
     let seconds = |seconds: u32| Duration::from_secs(seconds.into());
     if has_records {
@@ -96,7 +97,7 @@ pub(super) fn time_to_live(answer: &Message, has_records: bool) -> Duration {
         RData::SOA(zone) => Some(record.ttl.min(zone.minimum)),
         _ => None,
     });
-    // Without the zone's record the answer is not cached.
+    // A negative answer without an SOA record is not cached.
     let zone = negative.min().unwrap_or_default();
     seconds(aliases.fold(zone, u32::min)).min(DNS_CACHE_NEGATIVE_AGE)
 }

@@ -55,9 +55,9 @@ pub enum ZoneContent {
     Records(PublishedSet),
     /// The name belongs to another zone.
     OtherZone,
-    /// The name is a CNAME for this one, so that it can have no other records.
+    /// The name is a CNAME that points to the given target, so it cannot have other records.
     AliasOf(String),
-    /// The name has other records, so that it cannot be a CNAME.
+    /// The name has other records, so it cannot be a CNAME.
     OtherRecords,
 }
 
@@ -75,12 +75,14 @@ impl PublishedSet {
         self.records.iter().map(value).collect()
     }
 
-    /// Returns the conditions under which the set is still as it was read (RFC 2136 §2.4).
+    /// Returns the update prerequisites which assert that the set is unchanged since it was read
+    /// (RFC 2136 §2.4).
     fn prerequisites(&self) -> Vec<Record> {
         let absent = |kind| condition(&self.name, DNSClass::NONE, kind);
         match (self.records.is_empty(), self.kind) {
             (true, RecordKind::Alias) => vec![absent(RecordType::ANY)],
-            // A server ignores records for the name of a CNAME, and reports success (§3.4.2.2).
+            // If the name has become a CNAME, a server ignores the added records but reports success
+            // (§3.4.2.2).
             (true, kind) => vec![absent(kind.record_type()), absent(RecordType::CNAME)],
             (false, _) => self.records.iter().map(|record| without_ttl(record, DNSClass::IN)).collect(),
         }
@@ -113,7 +115,8 @@ impl ZoneEditor {
         Ok(Self { updater, zone })
     }
 
-    /// Reads what the zone itself has: answers from wildcards do not count. Fails if the key may not update the zone.
+    /// Reads the records that the zone itself contains, ignoring answers synthesized from wildcards. Fails if
+    /// the key may not update the zone.
     pub async fn read(&self, name: &str, kind: RecordKind) -> Result<ZoneContent, UpdateError> {
         let name = parse_name(name)?;
         if !self.zone.zone_of(&name) {
@@ -126,7 +129,7 @@ impl ZoneEditor {
             own.cloned().collect()
         };
         let (records, aliases) = (of_type(kind.record_type()), of_type(RecordType::CNAME));
-        // The server may have a zone below this one too.
+        // The same server may also be authoritative for a child zone that contains the name.
         let is_below =
             aliases.is_empty() && self.updater.zone(&name).await.is_ok_and(|zone| zone != self.zone);
         if !answer.metadata.authoritative || is_below {
@@ -142,7 +145,8 @@ impl ZoneEditor {
         })
     }
 
-    /// Makes all changes, or none. `Outdated` if one of the sets is no longer as it was read.
+    /// Applies all changes atomically. Fails with `Outdated` if one of the sets has changed since it was
+    /// read.
     pub async fn apply(&self, changes: &[SetChange]) -> Result<(), UpdateError> {
         let mut update = self.empty_update();
         for SetChange { published, delete, add, ttl_seconds } in changes {
@@ -167,7 +171,8 @@ impl ZoneEditor {
         }
     }
 
-    /// Asks by an update without changes, to which wildcards do not apply (RFC 2136 §1.1.3, §2.4.4).
+    /// Returns whether the name exists in the zone. This is tested with an update that has only a
+    /// prerequisite, because wildcards do not apply to updates (RFC 2136 §1.1.3, §2.4.4).
     async fn is_in_use(&self, name: &Name) -> Result<bool, UpdateError> {
         let mut update = self.empty_update();
         update.add_pre_requisite(condition(name, DNSClass::ANY, RecordType::ANY));

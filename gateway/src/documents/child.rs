@@ -1,5 +1,5 @@
-//! The process that reads one document. It has limits of its own, so that a hostile document can neither hang
-//! the server nor fill its memory.
+//! The child process that extracts the text of one document. It has its own resource limits, so that a
+//! hostile document can neither hang the server nor fill its memory.
 
 use std::io::{self, BufWriter, Read as _, Write as _};
 use std::process::ExitCode;
@@ -10,7 +10,7 @@ use super::format;
 use super::output::{DocumentError, TextOutput, unreadable};
 use crate::limits::{DOCUMENT_CPU, DOCUMENT_MEMORY_OCTETS, DOCUMENT_OCTETS, INDEXED_TEXT_OCTETS};
 
-/// Reduction of the process's priority: mail comes first.
+/// Nice value that lowers the process's priority, so that mail handling gets the CPU first.
 const NICENESS: i32 = 5;
 
 /// Reads a document from the standard input, and writes its text in UTF-8 to the standard output. Fails if the
@@ -19,7 +19,7 @@ pub fn run() -> ExitCode {
     match convert() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // For a developer: the server does not read it.
+            // This output is only for debugging; the server discards it.
             let _ = writeln!(io::stderr(), "{error}");
             ExitCode::FAILURE
         }

@@ -1,4 +1,4 @@
-//! Has each document read by a process of its own.
+//! Extracts the text of each document in a separate process.
 
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -36,8 +36,8 @@ impl DocumentConverter {
         Self { program: program.into(), arguments: arguments.iter().map(Into::into).collect() }
     }
 
-    /// Decodes a document and passes its text to `each`, in pieces that may end within a character. Errors are
-    /// those of `document`.
+    /// Decodes a document and passes its text to `each`, in pieces that may end within a character. Fails
+    /// only if the `document` stream yields an error.
     pub async fn convert(
         &self,
         document: impl Stream<Item = Result<Bytes>> + Unpin,
@@ -64,7 +64,7 @@ impl DocumentConverter {
             let has_succeeded = child.wait().await.is_ok_and(|status| status.success());
             Result::Ok(if has_succeeded { Conversion::Read } else { Conversion::Unreadable })
         };
-        // After the deadline the process is killed, as it is dropped.
+        // At the deadline the child is dropped, which kills the process.
         tokio::time::timeout_at(deadline, converted).await.unwrap_or(Ok(Conversion::Unreadable))
     }
 }
@@ -77,7 +77,7 @@ async fn write(
 ) -> Result<()> {
     let mut octets = Vec::new();
     while let Some(piece) = document.next().await {
-        // A body in memory is a single piece.
+        // A body that is in memory arrives as one large piece, so split it to keep the buffer small.
         for piece in piece?.chunks(BUFFER_OCTETS) {
             octets.clear();
             decoder.push(piece, &mut octets);
@@ -107,7 +107,7 @@ mod tests {
 
     use super::*;
 
-    /// Sends a document, and returns what became of it and its text.
+    /// Sends a document, and returns the outcome and the extracted text.
     async fn convert(program: &str, arguments: &[&str], octets: usize) -> (Conversion, Vec<u8>) {
         let pieces = stream::iter([Ok(Bytes::from(vec![b'a'; octets]))]);
         let (mut text, deadline) = (Vec::new(), Instant::now() + Duration::from_millis(500));
@@ -119,7 +119,7 @@ mod tests {
 
     #[tokio::test]
     async fn failing_process_costs_only_its_text() {
-        // More than a pipe holds, in both directions.
+        // Input and output are both larger than a pipe's buffer.
         let (conversion, text) = convert("/bin/cat", &[], 300_000).await;
         assert_eq!((conversion, text.len()), (Conversion::Read, 300_000));
         for (program, arguments) in [

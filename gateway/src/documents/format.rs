@@ -5,7 +5,8 @@ use memchr::memmem;
 use super::output::{DocumentError, TextOutput, unreadable};
 use super::{office, pdf, rtf};
 
-/// Octets in which a PDF file must begin: some programs write something in front (ISO 32000-1 Annex H).
+/// The PDF header must be within this many octets of the start, because some programs write other data in
+/// front of it (ISO 32000-1 Annex H).
 const PDF_START_OCTETS: usize = 1024;
 
 /// Writes the text of a document.
@@ -58,7 +59,7 @@ mod tests {
             let text = text(&sample(name), 10_000).expect("readable");
             assert!(text.contains(expected), "{name}: {text}");
         }
-        // The texts of all cells are together, in front of the numbers or behind them.
+        // The strings of all cells are stored together, so they come either before or after all numbers.
         let text = text(&sample("prices.xlsx"), 10_000).expect("readable");
         for part in ["Propeller Rudderblade Anchor chain Müller", "4711.5 99"] {
             assert!(text.contains(part), "{text}");
@@ -81,7 +82,8 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
         #[test]
-        // Damaged PDF files may overflow the stack, for which there is the process.
+        // PDF is not tested here: a damaged PDF file may overflow the stack, which only the separate process
+        // can contain.
         fn damaged_documents_do_not_panic(
             name in prop::sample::select(vec!["letter.rtf", "letter.docx", "prices.ods"]),
             damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..8),

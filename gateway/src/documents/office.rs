@@ -9,7 +9,7 @@ use zip::ZipArchive;
 use super::output::{DocumentError, TextOutput, unreadable};
 use crate::limits::DOCUMENT_UNPACKED_OCTETS;
 
-/// Which elements of an XML file have text. All names are without their prefix.
+/// The elements of an XML file that matter for text extraction. All names are without their namespace prefix.
 struct Markup {
     /// Elements with text that is shown.
     text: &'static [&'static str],
@@ -24,8 +24,8 @@ const OOXML: Markup = Markup { text: &["t", "v"], ends: &["p", "si", "c"], space
 const OPEN_DOCUMENT: Markup =
     Markup { text: &["p", "h"], ends: &["p", "h"], spaces: &["s", "tab", "line-break"] };
 
-/// Files with the text of OOXML documents: their beginning. Those for styles, and slides with the layout of
-/// others, are left out.
+/// Path prefixes of the files that contain the text of an OOXML document. Styles and slide layouts are left
+/// out.
 const OOXML_FILES: [&str; 12] = [
     "word/document",
     "word/header",
@@ -75,7 +75,7 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
 fn write_xml(xml: &mut impl BufRead, markup: &Markup, out: &mut TextOutput<'_>) -> Result<(), DocumentError> {
     let mut reader = Reader::from_reader(xml);
     let mut buffer = Vec::new();
-    // Elements with text may contain each other, as a comment within a paragraph.
+    // Text elements can be nested, for example a comment within a paragraph.
     let mut depth = 0_u32;
     let mut is_reference = false;
     while !out.is_full() {
@@ -125,7 +125,7 @@ fn write_xml(xml: &mut impl BufRead, markup: &Markup, out: &mut TextOutput<'_>) 
     Ok(())
 }
 
-/// Returns whether the value of this cell is the number of a text in another file, or a truth value.
+/// Returns whether the value of this cell is an index into the shared strings, or a boolean.
 fn refers_to_text(cell: &BytesStart<'_>) -> bool {
     let kind = cell.try_get_attribute("t").ok().flatten();
     kind.is_some_and(|kind| matches!(kind.value.as_ref(), "s" | "b"))

@@ -1,4 +1,4 @@
-//! PDF: page by page, so that a damaged one costs its own text alone.
+//! Extracts the text of a PDF file page by page, so that a damaged page loses only its own text.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -6,7 +6,7 @@ use pdf_extract::{Document, PlainTextOutput, output_doc_page};
 
 use super::output::{DocumentError, TextOutput, unreadable};
 
-/// Writes the text of all pages that can be read. Fails if there is none.
+/// Writes the text of all pages that can be read. Fails if no page can be read.
 pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<(), DocumentError> {
     let document = guarded(|| open(document))?;
     let (mut read, mut failure) = (0, None);
@@ -37,7 +37,7 @@ fn open(document: &[u8]) -> Result<Document, DocumentError> {
     Ok(document)
 }
 
-/// Turns a panic into an error: the library panics on what it does not expect.
+/// Turns a panic into an error, because the PDF library panics on unexpected input.
 fn guarded<T>(read: impl FnOnce() -> Result<T, DocumentError>) -> Result<T, DocumentError> {
     catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| Err(unreadable("unexpected content")))
 }

@@ -1,10 +1,11 @@
-//! RTF (Rich Text Format 1.9): the text outside of tables for fonts, styles and pictures.
+//! Extracts the text of an RTF document (Rich Text Format 1.9), skipping font tables, style sheets and
+//! pictures.
 
 use encoding_rs::{Encoding, WINDOWS_1252};
 
 use super::output::{DocumentError, TextOutput};
 
-/// Groups without text of the document, beside those marked by `\*`.
+/// Groups that contain no document text. Groups marked with `\*` are skipped as well.
 const HIDDEN: [&str; 10] = [
     "fonttbl",
     "colortbl",
@@ -22,7 +23,7 @@ const HIDDEN: [&str; 10] = [
 #[derive(Clone, Copy)]
 struct Group {
     is_hidden: bool,
-    /// Characters after `\u` for programs that do not know it.
+    /// Number of fallback characters that follow each `\u`, for readers without Unicode support.
     replacements: usize,
 }
 
@@ -33,11 +34,12 @@ struct RtfReader<'d, 'o, 'w> {
     /// The groups around the current one.
     around: Vec<Group>,
     encoding: &'static Encoding,
-    /// Octets of text that are not decoded yet: a character may have several.
+    /// Octets of text that are not decoded yet. They are buffered because a character may span several
+    /// octets.
     octets: Vec<u8>,
     /// Replacement characters that are still to be skipped.
     skipped: usize,
-    /// First half of a character beyond the basic plane.
+    /// The pending high surrogate of a UTF-16 surrogate pair.
     high_surrogate: Option<u16>,
 }
 
@@ -130,7 +132,7 @@ impl RtfReader<'_, '_, '_> {
             }
             ("u", Some(unit)) => {
                 self.skipped = self.group.replacements;
-                // Stated as a signed number of 16 bits.
+                // RTF writes the code unit as a signed 16-bit number.
                 self.utf16(unit as u16)
             }
             ("ansicpg", Some(page)) => {

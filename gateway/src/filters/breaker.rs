@@ -1,4 +1,5 @@
-//! Circuit breaker of a filter: after some failures mail no longer waits for it, until a test message passes.
+//! Circuit breaker of a filter. After several consecutive failures the filter is skipped, until it has
+//! scanned a test message successfully.
 
 use std::time::Instant;
 
@@ -14,7 +15,7 @@ pub(super) struct CircuitBreaker {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Since the last success.
+    /// Number of failures since the last success.
     failures: u32,
     /// When a test message may be sent.
     test_at: Option<Instant>,

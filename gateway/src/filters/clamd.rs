@@ -23,7 +23,7 @@ pub(super) async fn scan(address: &FilterAddress, message: &Bytes) -> io::Result
 
 fn parse(reply: &[u8]) -> Option<ScanResult> {
     let text = std::str::from_utf8(reply).ok()?.trim_end_matches('\0').trim();
-    // Above its StreamMaxLength. It never scans such a message, so deferring it would not help.
+    // The message exceeds clamd's StreamMaxLength. clamd will never scan it, so deferring it would not help.
     if text.contains("size limit exceeded") {
         return Some(ScanResult::NotScanned { reason: "too-large", defers: false });
     }

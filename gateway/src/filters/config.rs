@@ -17,7 +17,7 @@ pub struct FiltersConfig {
     pub clamd: Option<FilterConfig>,
     /// Milters, in the order in which they see a message.
     pub milter: Vec<FilterConfig>,
-    /// Whether they scan the mail that accounts submit too.
+    /// Whether the filters also scan the mail that accounts submit.
     pub outgoing: bool,
     /// The filters that learn from what people move to and from Junk.
     pub learning: LearningConfig,
@@ -44,7 +44,8 @@ pub struct FilterConfig {
     /// Timeout for a message.
     #[serde(default = "default_timeout_seconds")]
     pub timeout_seconds: u64,
-    /// What happens to mail while it is not available. Default: spam filters accept, virus scanners and milters defer.
+    /// What happens to mail while the filter is unavailable. By default it is accepted for spam filters, and
+    /// deferred for virus scanners and milters.
     pub unavailable: Option<UnavailableAction>,
 }
 

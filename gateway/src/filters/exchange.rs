@@ -1,4 +1,4 @@
-//! One request and its reply on a connection of its own.
+//! Sends one request to a filter and reads the reply, on a new connection each time.
 
 use std::io;
 
@@ -12,7 +12,7 @@ use crate::limits;
 /// How the filter recognizes the end of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RequestEnd {
-    /// By a length within it.
+    /// The request states its own length.
     Length,
     /// The sending side of the connection is closed.
     Close,
@@ -46,7 +46,8 @@ async fn transfer(
     let mut reply = Vec::new();
     let read = async { reader.take(limits::FILTER_REPLY_OCTETS).read_to_end(&mut reply).await };
     let (written, read) = tokio::join!(write, read);
-    // A filter that refuses a large message says so while it is being sent, and closes.
+    // A filter that refuses a large message replies and closes the connection while the message is still
+    // being sent. So a reply takes precedence over an I/O error.
     match (reply.is_empty(), written.and(read.map(drop))) {
         (true, Err(error)) => Err(error),
         (true, Ok(())) => Err(io::ErrorKind::UnexpectedEof.into()),

@@ -1,4 +1,5 @@
-//! Teaches filters what people call spam: they move it to Junk, and messages that are none out of it.
+//! Trains spam filters from users' actions: a message moved to Junk is spam, and a message moved out of Junk
+//! is ham.
 
 use std::io;
 use std::path::Path;
@@ -24,18 +25,18 @@ pub struct Moved {
     pub from: MailboxId,
     /// Where they are.
     pub to: MailboxId,
-    /// Their UIDs there.
+    /// The UIDs of the messages in `to`.
     pub uids: Vec<Uid>,
 }
 
-/// What a message is.
+/// The class as which a message is learned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Class {
     Spam,
     Ham,
 }
 
-/// Gets to know of moves. Cheap to clone.
+/// Handle that reports moved messages to [`Lessons`]. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Teacher {
     moves: mpsc::Sender<Moved>,
@@ -58,14 +59,14 @@ impl Teacher {
         Some((Self { moves: sender }, Lessons { moves, mail, config: Arc::new(config.clone()) }))
     }
 
-    /// Notes a move. While many others wait, it is left out.
+    /// Queues a move for training. If the queue is full, the move is dropped.
     pub fn moved(&self, moved: Moved) {
         let _ = self.moves.try_send(moved);
     }
 }
 
 impl Lessons {
-    /// Teaches until all teachers are dropped.
+    /// Trains the filters until every [`Teacher`] is dropped.
     pub async fn run(mut self) {
         while let Some(moved) = self.moves.recv().await {
             if let Err(error) = self.teach(&moved).await {
@@ -102,7 +103,8 @@ impl Lessons {
     }
 }
 
-/// Returns what a move says about a message, by the special uses of both mailboxes. Deleted junk is still junk.
+/// Classifies a moved message by the special uses of its source and target mailboxes. A move from Junk to
+/// Trash does not make it ham.
 fn class_of(from: Option<SpecialUse>, to: Option<SpecialUse>) -> Option<Class> {
     match (from, to) {
         (Some(SpecialUse::Junk), Some(SpecialUse::Junk | SpecialUse::Trash)) => None,
@@ -135,7 +137,7 @@ async fn learn_rspamd(
     }
     header.push_str("\r\n");
     let reply = exchange(address, &[header.into(), message.clone()], RequestEnd::Length).await?;
-    // 208: it has learned this message before.
+    // Status 208 means that rspamd has already learned this message.
     match reply.split(|octet| *octet == b' ').nth(1) {
         Some(b"200" | b"204" | b"208") => Ok(()),
         _ => Err(invalid(&reply)),

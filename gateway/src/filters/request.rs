@@ -45,7 +45,7 @@ pub enum ScanResult {
     Spam,
     /// The client should send the message again later.
     Defer,
-    /// Something suspicious that is no malware by name, such as an encrypted file.
+    /// Something suspicious that is not known malware, such as an encrypted file.
     Suspicious(String),
     /// Malware, with its name.
     Infected(String),
@@ -53,7 +53,7 @@ pub enum ScanResult {
     NotScanned {
         /// Why: `unavailable` or `too-large`.
         reason: &'static str,
-        /// Whether it must not be accepted without a scan.
+        /// Whether the message must be deferred instead of being accepted without a scan.
         defers: bool,
     },
 }

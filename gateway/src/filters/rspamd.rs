@@ -1,4 +1,4 @@
-//! rspamd: `POST /checkv2` of its worker `normal`. HTTP/1.0 is enough, and leaves out chunked replies.
+//! Client for `POST /checkv2` of rspamd's `normal` worker. It uses HTTP/1.0, which avoids chunked replies.
 
 use std::fmt::Write;
 use std::io;

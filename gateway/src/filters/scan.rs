@@ -37,7 +37,7 @@ struct Filter {
 }
 
 impl Filters {
-    /// Connects to nothing yet.
+    /// Creates the filters without connecting to them.
     pub fn new(config: &FiltersConfig) -> Self {
         let filter = |protocol, config: &FilterConfig| {
             let by_default = if protocol == Protocol::Clamd {
@@ -59,7 +59,7 @@ impl Filters {
         Self(configured.filter_map(|(protocol, config)| Some(filter(protocol, config.as_ref()?))).collect())
     }
 
-    /// Scans a message. Never fails: a filter that does not answer in time is a result too.
+    /// Scans a message. Never fails: a filter that does not answer in time yields `NotScanned`.
     pub async fn scan(&self, request: ScanRequest<'_>) -> Vec<Scan> {
         join_all(self.0.iter().map(async |filter| Scan {
             filter: filter.protocol.name(),

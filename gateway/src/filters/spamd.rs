@@ -14,7 +14,7 @@ pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> i
     let header = format!("Return-Path: <{sender}>\r\n{received_field}");
     let command =
         format!("CHECK SPAMC/1.5\r\nContent-length: {}\r\n\r\n{header}", header.len() + message.len());
-    // Without the close it may wait for more.
+    // Close the sending side after the request, because spamd may otherwise wait for more input.
     let reply = exchange(address, &[Bytes::from(command), message.clone()], RequestEnd::Close).await?;
     parse(&reply).ok_or_else(|| invalid(&reply))
 }
@@ -22,7 +22,7 @@ pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> i
 fn parse(reply: &[u8]) -> Option<ScanResult> {
     let text = std::str::from_utf8(reply).ok()?;
     let mut lines = text.lines();
-    // `SPAMD/1.1 0 EX_OK`: with another code there is no result.
+    // The status line is `SPAMD/1.1 0 EX_OK`. A reply with any other code contains no result.
     let status = lines.next()?.strip_prefix("SPAMD/")?;
     if status.split(' ').nth(1)? != "0" {
         return None;

@@ -36,7 +36,8 @@ impl Acceptor {
         }
     }
 
-    /// Returns whether all nodes that may deliver a message know when its sender requires TLS.
+    /// Returns whether all nodes that may deliver a message can read the envelope's `sender_tls` field, and
+    /// so will honour a sender's TLS requirement.
     pub(super) fn keeps_required_tls(&self) -> bool {
         self.database().is_none_or(|database| database.begin().may_write(DataFormat::SENDER_TLS))
     }
@@ -49,7 +50,7 @@ impl Acceptor {
         }
     }
 
-    /// Returns how long it takes until an account that has reached the limit of recipients can send again.
+    /// Returns the time until an account that has reached its recipient limit can send again.
     pub(super) async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
         match self {
             Self::Deliverer(deliverer) => deliverer.time_until_sending(account).await,

@@ -1,4 +1,5 @@
-//! Permission to write to groups and as them, and what comes back to the return paths of mailing lists.
+//! Checks permissions to write to a group or send as a group, and handles bounces to the return paths of
+//! mailing lists.
 
 use sterna_storage::Result as StorageResult;
 use sterna_storage::directory::{AddressGroup, Directory, GroupSenders, MemberToken, SendAs};
@@ -13,9 +14,9 @@ use crate::message::{authors, header};
 use crate::smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use crate::smtp::session::Transaction;
 
-/// Reply to a further recipient beside a group that only some may write to. The client sends it the message in another
-/// transaction. So the whole message can be refused if its author may not write to the group: a report could reach
-/// somebody whose address is forged.
+/// Reply to a recipient that would share a transaction with a restricted group. The client retries that
+/// recipient in another transaction. With the group as the only recipient, the whole message can be refused
+/// if its author may not write to the group. The alternative, a DSN, could go to a forged address.
 const GROUP_ALONE: Reply =
     Reply::new(452, E(4, 5, 3), "Not together with a group that has restrictions, send it separately");
 const AUTOMATIC: Reply = Reply::new(550, E(5, 7, 1), "Mailing lists accept no automatic replies");
@@ -34,7 +35,7 @@ pub(super) async fn may_send_as(
     })
 }
 
-/// Refuses a recipient from outside that must have a transaction of its own.
+/// Refuses a further recipient of mail from outside if it, or an earlier recipient, is a restricted group.
 pub(super) fn check_transaction(
     transaction: &Transaction<Admission>,
     candidate: &Admission,
@@ -109,8 +110,9 @@ impl Author<'_> {
 }
 
 impl PendingMessage {
-    /// Refuses the message if a group among its recipients does not accept it. Automatic replies from outside are dropped
-    /// if they have other recipients too.
+    /// Checks that the groups among the recipients accept the message. A submitted message is refused if any
+    /// group refuses it. For mail from outside, the refusing recipients are dropped, and the message is
+    /// refused only if no recipient is left.
     pub(super) async fn check_groups(
         &mut self,
         directory: &Directory,
@@ -162,8 +164,9 @@ impl PendingMessage {
         Ok(())
     }
 
-    /// Returns the members of mailing lists whose return paths get this message, if it reports a failure. Refuses
-    /// automatic replies: a list with many members would send all of them to its owners.
+    /// If the message is a bounce to return paths of mailing lists, returns the members that those paths
+    /// identify. Refuses automatic replies to such paths, because the owners of a large list would otherwise
+    /// receive all of them.
     pub(super) async fn bounced_members(
         &self,
         directory: &Directory,

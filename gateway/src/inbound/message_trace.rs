@@ -16,8 +16,8 @@ use crate::smtp::session::Transaction;
 use crate::trace::Trace;
 use crate::trace::steps::{self, StepBuilder};
 
-/// What the trace says about a received message. Collected before the message is accepted or refused, which
-/// consumes it.
+/// What the trace records about a received message. It is collected in advance, because accepting or refusing
+/// the message consumes the message.
 pub(super) struct MessageTrace {
     id: QueueId,
     client: IpAddr,
@@ -66,7 +66,7 @@ impl MessageTrace {
         self.is_discarded = true;
     }
 
-    /// Records the result. `verdict` is that of the checks, if there were any.
+    /// Records the result. `verdict` is the verdict of the checks on arrival, if they ran.
     pub(super) fn record(self, trace: &Trace, verdict: Option<&Verdict>, outcome: Result<(), &Reply>) {
         let mut details = self.details;
         if self.is_discarded {
@@ -93,12 +93,12 @@ impl MessageTrace {
 pub(super) struct Refusal<'r> {
     /// The account, for submitted mail.
     pub(super) login: Option<String>,
-    /// The refused recipient; `None` if it was the sender or the message.
+    /// The refused recipient; `None` if the sender or the whole message was refused.
     pub(super) recipient: Option<&'r ForwardPath>,
     pub(super) reply: &'r Reply,
 }
 
-/// Records a refusal. The trace gives it an id of its own.
+/// Records a refusal under a new id, because the message has no queue id yet.
 pub(super) fn record_refusal(
     trace: &Trace,
     peer: &Peer,
@@ -125,7 +125,8 @@ pub(super) fn record_refusal(
     });
 }
 
-/// Adds the reply, and how many refusals of this client were not recorded before.
+/// Adds the reply to the step, and the number of this client's earlier refusals that were left out of the
+/// trace.
 fn refusal_details(step: StepBuilder, reply: &Reply, left_out: u32) -> StepBuilder {
     let left_out = (left_out > 0).then(|| left_out.to_string());
     step.with("reply", reply.to_string()).with_some("not_recorded_before", left_out)

@@ -1,4 +1,4 @@
-//! Shows received messages to milters, and makes the changes that they want in the envelope.
+//! Passes received messages to milters, and applies their changes to the envelope.
 
 use super::receive::PendingMessage;
 use super::recipients::{Admission, RecipientLookup, RecipientResolver};
@@ -13,14 +13,15 @@ use crate::smtp::session::{AcceptedRcpt, RcptCommand};
 pub(super) enum Passage {
     /// It is delivered.
     Delivered,
-    /// It is kept away from its recipients.
+    /// It is quarantined.
     Quarantined,
     /// It is dropped. The client gets a positive reply.
     Discarded,
 }
 
 impl PendingMessage {
-    /// Shows the message to the milters of this connection, and makes their changes. `Err` is the reply to the client.
+    /// Passes the message to the milters of this connection, and applies their changes. `Err` is the reply to
+    /// the client.
     pub(super) async fn pass_milters(
         &mut self,
         session: &mut MilterSession,

@@ -32,7 +32,8 @@ use crate::smtp::driver::{self, ServerContext};
 use crate::smtp::session::{AcceptedRcpt, RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use crate::smtp::{Peer, Policy};
 
-/// Reply to every recipient after too many unknown ones, existing or not.
+/// Reply to every further recipient, whether it exists or not, once a client has tried too many unknown
+/// recipients.
 const TOO_MANY_UNKNOWN: Reply =
     Reply::new(450, EnhancedCode(4, 7, 1), "Too many unknown recipients, try again later");
 const GREYLISTED: Reply = Reply::new(451, EnhancedCode(4, 7, 1), "Greylisted, try again in a minute");
@@ -52,7 +53,7 @@ pub struct Mx {
     pub rates: RateLimits,
     /// Counts messages for DMARC reports.
     pub observer: Observer,
-    /// See the messages that arrive at port 25.
+    /// The milters for messages that arrive at port 25.
     pub milters: Milters,
 }
 
@@ -185,7 +186,8 @@ impl MxPolicy {
         let size = transaction.parameters.size_octets.unwrap_or(0);
         let mut candidate = candidate.clone();
         if let (Role::Mx, Some(notify)) = (self.role, &mut candidate.parameters.notify) {
-            // Anyone could have such reports sent to others, with text of their own.
+            // Ignore NOTIFY=SUCCESS. With a forged sender, anyone could use it to have DSNs with chosen text
+            // sent to third parties.
             notify.success = false;
         }
         let resolved = match self.is_probing(peer) {
@@ -221,7 +223,8 @@ impl MxPolicy {
         tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
     }
 
-    /// Returns what the rate limits count by; `None` if they do not apply to this client.
+    /// Returns the client and sender under which the rate limits count; `None` if the limits do not apply to
+    /// this client.
     fn limited_source<'t>(&self, peer: &Peer, transaction: &'t Transaction<Admission>) -> Option<Source<'t>> {
         let client = peer.address.ip();
         let is_limited =
@@ -264,7 +267,8 @@ impl MxPolicy {
         Ok(id)
     }
 
-    /// Returns whether the client has tried so many unknown recipients that it gets no answers for now.
+    /// Returns whether the client has tried so many unknown recipients that all its recipients are deferred
+    /// for now.
     fn is_probing(&self, peer: &Peer) -> bool {
         self.role == Role::Mx && self.mx.probing.is_reached(peer.address.ip())
     }
@@ -306,7 +310,7 @@ impl MxPolicy {
             received: intake.received,
         });
         let judged = judged.await;
-        // The checks have dropped their handles, so this does not copy the message.
+        // The checks have dropped their clones of `message`, so this conversion does not copy it.
         intake.incoming.message = Vec::from(message);
         let verdict = judged.verdict.clone();
         intake.judged = Some(judged);
@@ -346,7 +350,8 @@ impl MxPolicy {
         self.mx.judge.greylists(store, judged, peer.address.ip(), sender).await
     }
 
-    /// Accepts a report on forwarded mail: its recipient is a return path that stands for the original sender.
+    /// Admits a DSN for forwarded mail. Its recipient is a rewritten return path, which is mapped back to the
+    /// original sender.
     async fn report_to_sender(
         &self,
         transaction: &Transaction<Admission>,
@@ -365,8 +370,8 @@ impl MxPolicy {
     }
 }
 
-/// Returns the domains whose policies hold for a message: those of the accounts that receive it, or of the
-/// address if it only leads to other systems.
+/// Returns the domains whose policies apply to a message: the domains of the accounts that receive it or, for
+/// an address that only forwards to other systems, the domain of that address.
 fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<DomainId> {
     let mut domains = Vec::new();
     for AcceptedRcpt { admission, .. } in &transaction.recipients {

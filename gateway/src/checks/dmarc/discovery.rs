@@ -3,7 +3,7 @@
 use super::record::{Policy, Record, is_dmarc};
 use crate::dns::{LookupError, Resolver};
 
-/// Number of labels at which the walk continues below the full name (RFC 9989 §4.10).
+/// Maximum number of labels in the names that the tree walk queries after the full name (RFC 9989 §4.10).
 const LABELS: usize = 7;
 
 /// The policy that applies to a domain.
@@ -15,12 +15,12 @@ pub(super) struct AppliedPolicy {
     pub(super) policy: Policy,
 }
 
-/// A domain's record, and the domains above it that have one.
+/// The records found at a domain and at its parent domains, each with its domain name.
 type Walk = Vec<(String, Record)>;
 
 /// Returns the policy for mail from a domain; `None` if DMARC does not apply.
 pub(super) async fn policy(resolver: &Resolver, domain: &str) -> Result<Option<AppliedPolicy>, LookupError> {
-    // Usually the domain has a record, and the ones above it need no lookup.
+    // Usually the domain has its own record, so its parent domains need no lookup.
     if let Some(record) = record_at(resolver, domain).await? {
         return Ok(Some(AppliedPolicy { domain: domain.to_owned(), record, policy: record.policy }));
     }
@@ -54,7 +54,7 @@ async fn walk(resolver: &Resolver, domain: &str) -> Result<Walk, LookupError> {
     Ok(found)
 }
 
-/// Returns the valid record at a domain. Several count as none.
+/// Returns the valid record at a domain, or `None` if the domain has no record or more than one.
 async fn record_at(resolver: &Resolver, domain: &str) -> Result<Option<Record>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));
@@ -62,7 +62,7 @@ async fn record_at(resolver: &Resolver, domain: &str) -> Result<Option<Record>, 
     Ok(Record::parse(only))
 }
 
-/// Returns the names to ask: at most eight.
+/// Returns the names that the tree walk queries, at most eight.
 fn targets(domain: &str) -> impl Iterator<Item = &str> {
     let labels = domain.split('.').count();
     let above = std::iter::successors(Some(domain), |name| name.split_once('.').map(|(_, parent)| parent));

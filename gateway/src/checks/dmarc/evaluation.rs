@@ -15,7 +15,7 @@ pub enum DmarcResult {
     None,
     /// SPF or DKIM confirms the domain.
     Pass,
-    /// Neither does.
+    /// Neither SPF nor DKIM confirms the domain.
     Fail,
     /// A DNS lookup failed.
     TempError,
@@ -30,7 +30,7 @@ pub struct DmarcOutcome {
     pub domain: String,
     /// What the domain's owner wants done if the result is [`DmarcResult::Fail`]; `None` without a policy.
     pub policy: Option<Policy>,
-    /// Whether SPF or DKIM confirms the domain, also without a policy.
+    /// Whether SPF or DKIM confirms the domain. This is evaluated even if the domain has no policy.
     pub is_aligned: bool,
     /// Whether it is SPF that confirms the domain. DKIM may do so too.
     pub is_aligned_by_spf: bool,
@@ -41,11 +41,11 @@ pub struct DmarcOutcome {
 /// A policy record that asks for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportedPolicy {
-    /// The domain that has it.
+    /// The domain that publishes the record.
     pub domain: String,
-    /// Whether DKIM must confirm the very domain in From.
+    /// Whether DKIM alignment is strict: the signing domain must equal the domain in From.
     pub is_dkim_strict: bool,
-    /// Whether SPF must.
+    /// Whether SPF alignment is strict.
     pub is_spf_strict: bool,
 }
 
@@ -111,7 +111,7 @@ async fn is_aligned(
         return Ok(true);
     }
     let Some(applied) = applied else {
-        // Without records only the names can tell.
+        // Without a policy record, alignment is decided by comparing the names alone.
         return Ok(
             is_same_or_below(&identifier.domain, author) || is_same_or_below(author, &identifier.domain)
         );
@@ -122,7 +122,7 @@ async fn is_aligned(
         return Ok(false);
     }
     let organization = discovery::organization(resolver, author).await?;
-    // Lookups for a domain of others must not be able to change the result.
+    // Compare the names first, so that a failed lookup for an unrelated domain cannot change the result.
     Ok(is_same_or_below(&identifier.domain, &organization)
         && discovery::organization(resolver, &identifier.domain).await? == organization)
 }

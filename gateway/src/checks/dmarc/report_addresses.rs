@@ -14,12 +14,13 @@ use crate::smtp::codec::{MailDomain, SmtpAddress};
 pub struct ReportTarget {
     /// The record.
     pub record: Dmarc,
-    /// The addresses, each with the largest size of a report; 0 for any.
+    /// The addresses, each with the maximum size of a report; 0 means no limit.
     pub addresses: Vec<(SmtpAddress, usize)>,
 }
 
-/// Looks up the addresses for reports about `domain`, which must have a record itself. Leaves out those in other
-/// organizations that have not agreed to get them: anyone could name them.
+/// Looks up the addresses for reports about `domain`, which must have a record itself. Omits addresses in
+/// other organizations that have not agreed to receive the reports, because anyone can put any address into a
+/// record.
 pub async fn report_target(resolver: &Resolver, domain: &str) -> Result<Option<ReportTarget>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));

@@ -40,7 +40,7 @@ async fn dmarc_results_follow_records() {
         ("plain.example", "plain.example.net", Fail, reject),
         ("plain.example", "evil.plain.example.net", Fail, reject),
         ("plain.example", "notplain.example", Fail, reject),
-        // An organization of its own.
+        // This subdomain is a separate organizational domain.
         ("plain.example", "unit.plain.example", Fail, reject),
         ("mail.plain.example", "x.example", Fail, Some(Policy::Quarantine)),
         ("missing.plain.example", "x.example", Fail, Some(Policy::None)),
@@ -56,7 +56,7 @@ async fn dmarc_results_follow_records() {
         ("absent.example", "x.example", None, Option::None),
         ("down.example", "x.example", TempError, Option::None),
         ("own.down.example", "own.down.example", Pass, reject),
-        // Two customers of a public suffix are strangers.
+        // Two domains below a public suffix are not aligned with each other.
         ("own.suffix.example", "other.suffix.example", Fail, Some(Policy::Quarantine)),
         ("own.suffix.example", "mail.own.suffix.example", Pass, Some(Policy::Quarantine)),
         ("third.suffix.example", "other.suffix.example", Fail, reject),

@@ -1,5 +1,5 @@
-//! Verifies ARC chains (RFC 8617 §5.2): what earlier servers stated about a message, and that no statement
-//! was changed.
+//! Verifies ARC chains (RFC 8617 §5.2). A chain records the authentication results of earlier servers, and
+//! proves that none of them was altered.
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -26,7 +26,7 @@ pub enum ArcResult {
     /// The message has no chain.
     #[default]
     None,
-    /// All statements are as their servers made them, and the message is as the last one sent it.
+    /// All ARC sets are intact, and the message is unchanged since the last server sealed it.
     Pass,
     /// The chain is broken.
     Fail(&'static str),
@@ -41,7 +41,8 @@ pub struct ArcChain {
     pub result: ArcResult,
     /// The domain that sealed last; empty without a chain.
     pub sealer: String,
-    /// What that server found: the value of its ARC-Authentication-Results field after the instance.
+    /// The results that the last sealer recorded: its ARC-Authentication-Results value after the instance
+    /// tag.
     pub sealed_results: String,
 }
 
@@ -62,7 +63,7 @@ struct Seal {
 }
 
 /// Verifies the chain of a message. `now` decides whether its last signature has expired. The result is
-/// `temperror` if a key is not there at the deadline.
+/// `temperror` if a key lookup has not finished by the deadline.
 pub async fn verify(resolver: &Resolver, message: &Bytes, now: Timestamp, deadline: Instant) -> ArcChain {
     if !has_chain(message) {
         return ArcChain::default();
@@ -93,7 +94,8 @@ pub async fn verify(resolver: &Resolver, message: &Bytes, now: Timestamp, deadli
     ArcChain { result, ..chain }
 }
 
-/// Returns whether the message has fields of a chain. Most have none, and need no index of their fields.
+/// Returns whether the message has ARC fields. Most messages have none, and then the field index need not be
+/// built.
 fn has_chain(message: &[u8]) -> bool {
     let mut fields = header::fields(&message[..header::length(message)]);
     fields.any(|field| FIELDS.iter().any(|name| field.is(name)))
@@ -148,8 +150,8 @@ fn sets(message: &SignedMessage<'_>, now: Timestamp) -> Result<Vec<Set>, &'stati
         if ![results[position], signatures[position], seals[position]].iter().all(is_own) {
             return Err("incomplete chain");
         }
-        // Only the last signature has to be valid still: later servers may change the message, and take their
-        // time.
+        // Only the last signature must still be valid, because later servers may have changed or delayed the
+        // message.
         let now = if position + 1 == count { now } else { Timestamp::from_secs(0) };
         let signature = Signature::parse(signatures[position].1, now);
         let signature = signature.map_err(|error| error.name().1.unwrap_or("invalid"))?;

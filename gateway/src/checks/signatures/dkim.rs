@@ -24,7 +24,7 @@ pub struct DkimSignature {
 }
 
 /// Verifies the topmost signatures, at most [`limits::SIGNATURES`]. `now` decides which have expired. A
-/// signature whose key is not there at the deadline has the result `temperror`.
+/// signature gets the result `temperror` if its key lookup has not finished by the deadline.
 pub async fn verify(
     resolver: &Resolver,
     message: &Bytes,

@@ -17,7 +17,7 @@ pub(super) type RawField<'a> = (&'a [u8], &'a [u8]);
 pub(super) struct SignedMessage<'a> {
     fields: HashMap<Vec<u8>, Vec<RawField<'a>>>,
     body: &'a [u8],
-    /// Hashes of the body, once they are needed: relaxed and simple.
+    /// Hashes of the body in relaxed and in simple canonicalization, computed on first use.
     hashes: [Option<BodyHash>; 2],
 }
 
@@ -38,7 +38,7 @@ impl<'a> SignedMessage<'a> {
         Self { fields, body, hashes: [None; 2] }
     }
 
-    /// Returns the fields of that name in lower case, from the top.
+    /// Returns the fields with this name, from top to bottom. `name` must be in lower case.
     pub(super) fn fields(&self, name: &str) -> &[RawField<'a>] {
         self.fields.get(name.as_bytes()).map_or(&[], Vec::as_slice)
     }
@@ -73,13 +73,14 @@ impl<'a> SignedMessage<'a> {
         }
     }
 
-    /// Returns the fields that a signature covers: of each name the last one first (RFC 6376 §5.4.2).
+    /// Returns the fields that a signature covers. Fields with the same name are taken from the bottom up
+    /// (RFC 6376 §5.4.2).
     fn signed_fields(&self, names: &[String]) -> Vec<RawField<'a>> {
         let (mut signed, mut used) = (Vec::new(), HashMap::new());
         for name in names {
             let fields = self.fields(name);
             let count: &mut usize = used.entry(name.as_str()).or_default();
-            // A name without a further field stands for its absence.
+            // If no field with this name is left, the name signs the absence of a further field.
             if let Some(position) = fields.len().checked_sub(*count + 1) {
                 signed.push(fields[position]);
                 *count += 1;
@@ -124,7 +125,7 @@ pub(super) fn split(raw: &[u8]) -> RawField<'_> {
     (&raw[..colon], raw.get(colon + 1..).unwrap_or_default())
 }
 
-/// Returns a signature field's value without its line ending and the value of `b=` (RFC 6376 §3.7).
+/// Returns a signature field's value with its line ending removed and its `b=` tag emptied (RFC 6376 §3.7).
 pub(super) fn without_signature(value: &[u8]) -> Vec<u8> {
     let value = value.strip_suffix(b"\n").unwrap_or(value);
     let value = value.strip_suffix(b"\r").unwrap_or(value);

@@ -1,7 +1,7 @@
 //! Signatures on messages: DKIM (RFC 6376, 8301, 8463) and ARC (RFC 8617).
 //!
-//! `mail-auth` canonicalizes and verifies. What it leaves open is here: limits, clocks that differ, `l=`, and
-//! which algorithms and keys are acceptable.
+//! The `mail-auth` crate canonicalizes and verifies. This module adds what the crate leaves to its caller:
+//! limits, tolerance for clock skew, the handling of `l=`, and the choice of acceptable algorithms and keys.
 
 mod arc;
 mod dkim;

@@ -14,15 +14,15 @@ use crate::limits;
 /// Result of an evaluation (RFC 7208 §2.6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SpfResult {
-    /// There is no record, or no domain to ask.
+    /// There is no record, or no domain to check.
     None,
     /// The domain states nothing about the client.
     Neutral,
     /// The client may use the name.
     Pass,
-    /// It may not.
+    /// The client may not use the name.
     Fail,
-    /// It probably may not.
+    /// The client probably may not use the name.
     SoftFail,
     /// A DNS lookup failed.
     TempError,
@@ -52,7 +52,7 @@ pub struct SpfRequest<'a> {
     pub client: IpAddr,
     /// The name that the client gave in HELO or EHLO.
     pub helo_name: &'a str,
-    /// The domain to ask: that of the sender, or the HELO name.
+    /// The domain to check: the sender's domain, or the HELO name.
     pub domain: &'a str,
     /// Local part of the sender; `postmaster` if there is none.
     pub local_part: &'a str,
@@ -64,7 +64,7 @@ pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResu
     let is_name = domain.contains('.')
         && domain.len() <= 253
         && domain.split('.').all(|label| (1..=63).contains(&label.len()));
-    // Without a top-level domain, or as an address literal, it is not in DNS (RFC 7208 §4.3).
+    // A name without a top-level domain, or an address literal, cannot be looked up (RFC 7208 §4.3).
     if !is_name || domain.starts_with('[') {
         return SpfResult::None;
     }
@@ -121,7 +121,7 @@ struct Evaluation<'a> {
     resolver: &'a Resolver,
     request: SpfRequest<'a>,
     sender: String,
-    /// Terms with lookups so far, in all records together.
+    /// Number of terms so far that caused DNS lookups, counted across all records.
     terms: usize,
     /// Lookups without an answer so far.
     void_lookups: usize,
@@ -220,7 +220,8 @@ impl Evaluation<'_> {
         Ok(addresses.into_iter().any(|address| lengths.match_addresses(address, client)))
     }
 
-    /// Returns the client's names that lead back to its address. Errors count as no name (RFC 7208 §5.5).
+    /// Returns the client's PTR names that resolve back to its address. Failed lookups are skipped
+    /// (RFC 7208 §5.5).
     async fn validated_names(&self) -> Vec<String> {
         let client = self.request.client;
         let names = self.resolver.host_names(client).await.unwrap_or_default();
@@ -244,7 +245,7 @@ impl Evaluation<'_> {
     async fn expand(&self, text: &MacroString, domain: &str) -> String {
         let mut client_name = None;
         if text.needs_client_name() {
-            // RFC 7208 §7.3: the domain itself, else a name below it, else any.
+            // RFC 7208 §7.3: prefer the domain itself, then a subdomain of it, then any validated name.
             let names = self.validated_names().await;
             let exact = names.iter().find(|name| name.eq_ignore_ascii_case(domain));
             let below = || names.iter().find(|name| is_same_or_below(name, domain));

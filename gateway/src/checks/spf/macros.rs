@@ -58,7 +58,7 @@ impl MacroString {
         Some(Self(parts))
     }
 
-    /// Parses a domain-spec (RFC 7208 §7.1): it ends in a macro or in a top-level label that is no number.
+    /// Parses a domain-spec (RFC 7208 §7.1), which must end in a macro or in a non-numeric top-level label.
     pub(super) fn parse_domain(text: &str) -> Option<Self> {
         let parsed = Self::parse(text)?;
         match parsed.0.as_slice() {
@@ -158,7 +158,7 @@ fn value<'a>(letter: u8, values: &Values<'a>) -> Cow<'a, str> {
     }
 }
 
-/// Returns an IPv4 address as usual, and of an IPv6 address its hexadecimal digits, separated by dots.
+/// Returns an IPv4 address in its usual form, and an IPv6 address as hexadecimal digits separated by dots.
 fn dotted(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),

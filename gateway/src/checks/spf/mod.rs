@@ -1,7 +1,7 @@
 //! SPF (RFC 7208): whether a domain permits a client to use its name in MAIL or HELO.
 //!
-//! `mail-auth` is not used here: it keeps too little of a record to tell errors apart, and does its own
-//! lookups.
+//! The `mail-auth` crate is not used here, because its parser discards details that are needed to distinguish
+//! errors, and because it does its own lookups.
 
 mod evaluation;
 mod macros;

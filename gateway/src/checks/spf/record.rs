@@ -30,7 +30,7 @@ pub(super) enum Qualifier {
     Neutral,
 }
 
-/// Without a domain, a mechanism is about the domain of the record.
+/// A mechanism. If it names no domain, it applies to the domain of the record.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Mechanism {
     All,

@@ -1,4 +1,4 @@
-//! The connection to one program.
+//! The connection to one milter.
 
 use std::io;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::filters::exchange::invalid;
 use crate::limits;
 use crate::message::header;
 
-/// A connection on which options were agreed. Dropping it sends `SMFIC_QUIT`.
+/// A connection on which options have been negotiated. Dropping it sends `SMFIC_QUIT`.
 #[derive(Debug)]
 pub(super) struct Connection {
     stream: Either<TcpStream, UnixStream>,
@@ -27,7 +27,7 @@ pub(super) struct Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // If it does not take this at once, the closed connection tells it too.
+        // Best effort: if this write would block, the milter sees the connection close instead.
         let _ = match &self.stream {
             Either::Left(stream) => stream.try_write(packet::QUIT),
             Either::Right(stream) => stream.try_write(packet::QUIT),
@@ -91,7 +91,8 @@ impl Connection {
         }
     }
 
-    /// Sends the message, without asking for its decision. Returns the response that ended it early.
+    /// Sends header and body, but not the end of the message, which requests the decision. Returns
+    /// `Continue`, or the response with which the milter ended the transfer early.
     pub(super) async fn send_message(&mut self, id: &str, message: &[u8]) -> io::Result<Response> {
         let (section, body) = message.split_at(header::length(message));
         let facts = [("i", id)];
@@ -151,7 +152,7 @@ async fn within<T>(wait: Duration, work: impl Future<Output = io::Result<T>>) ->
     timeout(wait, work).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-/// Lines of a field end in LF here.
+/// Removes CR, because lines of a field end in LF in the milter protocol.
 fn without_carriage_returns(value: &[u8]) -> Vec<u8> {
     value.iter().copied().filter(|octet| *octet != b'\r').collect()
 }

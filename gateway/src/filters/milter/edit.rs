@@ -1,4 +1,4 @@
-//! Changes that programs make in a message.
+//! Changes that milters make to a message.
 
 use std::borrow::Cow;
 
@@ -7,17 +7,17 @@ use bytes::Bytes;
 use super::packet::HeaderEdit;
 use crate::message::header;
 
-/// Changes of a message, in the order in which the program has sent them.
+/// Changes to a message, in the order in which the milter sent them.
 #[derive(Debug, Default)]
 pub(super) struct MessageEdits {
     pub(super) header: Vec<HeaderEdit>,
-    /// Parts of the new body; none if it stays.
+    /// Parts of the new body; empty if the body is unchanged.
     pub(super) body: Vec<Bytes>,
     /// Whether values begin right after the colon.
     pub(super) keeps_space: bool,
 }
 
-/// A part of the header section: a field, or lines that are none.
+/// A part of the header section: a field, or lines that are not a valid field.
 struct Piece<'m> {
     name: Option<&'m [u8]>,
     text: Cow<'m, [u8]>,
@@ -49,7 +49,8 @@ impl MessageEdits {
         match edit {
             HeaderEdit::Add { name, value } => pieces.push(self.field(name, value)),
             HeaderEdit::Insert { position, name, value } => {
-                // The first field of a message is this server's own, which is not in this section.
+                // Positions count this server's own field, which is added on top later and is not in
+                // `pieces`.
                 let before = (*position as usize).saturating_sub(2);
                 let fields = pieces.iter().enumerate().filter(|(_, piece)| piece.name.is_some());
                 let place = match position {
@@ -123,7 +124,7 @@ fn pieces(section: &[u8]) -> Vec<Piece<'_>> {
     pieces
 }
 
-/// Appends text with lines that end in LF or CRLF. NUL is left out, as in received mail.
+/// Appends text, converting LF line endings to CRLF. NUL is dropped, as it is in received mail.
 fn push_lines(out: &mut Vec<u8>, text: &[u8]) {
     let mut lines = text.split(|octet| *octet == b'\n').peekable();
     while let Some(line) = lines.next() {
@@ -180,7 +181,7 @@ mod tests {
         ] {
             assert_eq!(changed("X: x\r\n\r\n", add(value), &[]), format!("X: x\r\n{field}\r\n"), "{value:?}");
         }
-        // Lines that are no field, and a message without a body.
+        // Lines that are not a field, and a message without a body.
         assert_eq!(changed("X: x\r\nhello", add("z"), &[]), "X: x\r\nhello\r\nY: z\r\n\r\n");
         assert_eq!(changed("", add("z"), &[]), "Y: z\r\n\r\n");
     }

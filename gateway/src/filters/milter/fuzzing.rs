@@ -7,8 +7,8 @@ use super::packet::{self, HeaderEdit};
 use crate::limits;
 use crate::message::header;
 
-/// Reads the octets as packets of a milter. Then takes them for a message, and adds its own fields to it again: each must
-/// become one field, and the body must stay.
+/// Parses the octets as milter packets. Then treats them as a message, and adds the message's own fields to
+/// it again. Asserts that each addition yields exactly one field and that the body is unchanged.
 pub fn assert_sound(octets: &[u8]) {
     let mut input = BytesMut::from(octets);
     while let Ok(Some(packet)) = packet::read(&mut input) {

@@ -1,8 +1,8 @@
 //! Milters: programs that take part in the SMTP session, and may refuse and change mail. Sterna speaks version 6 of the
 //! protocol of libmilter.
 //!
-//! Reading order: `packet`, `connection` (one program), `session` (all programs, for one SMTP connection), `edit` (what
-//! they change in a message).
+//! Reading order: `packet`, `connection` (one milter), `session` (all milters, for one SMTP connection),
+//! `edit` (their changes to a message).
 
 mod connection;
 mod edit;

@@ -1,4 +1,4 @@
-//! Packets of the milter protocol: a length, a command, and its data. Texts end in NUL.
+//! Packets of the milter protocol: a length, a command, and its data. Strings are NUL-terminated.
 
 use std::io;
 
@@ -8,15 +8,15 @@ use crate::filters::exchange::invalid;
 use crate::limits;
 use crate::smtp::codec::{EnhancedCode, Reply, ReplyParser};
 
-/// Reply where a program refuses without a text of its own.
+/// Reply used if a milter refuses a message without giving a reply text.
 const REFUSED: Reply = Reply::new(550, EnhancedCode(5, 7, 1), "Refused by a content filter");
-/// Reply where a program asks for a delay, or is not available.
+/// Reply used if a milter asks for a temporary failure, or is unavailable.
 pub(super) const DEFERRED: Reply =
     Reply::new(451, EnhancedCode(4, 7, 1), "A content filter is not available, try again later");
 
 /// Version of the protocol.
 const VERSION: u32 = 6;
-/// Everything that programs may ask to change, as [`EnvelopeEdit`] and [`HeaderEdit`] list it.
+/// Action flags for all changes that milters may request, as listed in [`EnvelopeEdit`] and [`HeaderEdit`].
 const ACTIONS: u32 = 0xff;
 /// Protocol flags that are offered to milters: [`Stage::unwanted`], [`Stage::unanswered`], SMFIP_SKIP (0x400) and
 /// [`LEADING_SPACE`]. SMFIP_RCPT_REJ (0x800) is not offered.
@@ -68,7 +68,7 @@ impl Stage {
         }
     }
 
-    /// Returns the option of programs that do not answer at this stage.
+    /// Returns the flag that a milter sets if it sends no response at this stage.
     pub(super) fn unanswered(self) -> u32 {
         match self {
             Self::Field => 0x80,
@@ -91,7 +91,8 @@ pub(crate) enum HeaderEdit {
     Add { name: Bytes, value: Bytes },
     /// Inserts a field at this position, counting all header fields.
     Insert { position: u32, name: Bytes, value: Bytes },
-    /// Replaces the field at a position among those with its name. An empty value removes it.
+    /// Replaces the field at this position, counting only fields with this name. An empty value removes the
+    /// field.
     Change { position: u32, name: Bytes, value: Bytes },
 }
 
@@ -104,7 +105,7 @@ impl HeaderEdit {
     }
 }
 
-/// A change of the envelope. Addresses are in angle brackets or not.
+/// A change to the envelope. Addresses may or may not be in angle brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EnvelopeEdit {
     /// Adds a recipient.
@@ -115,28 +116,28 @@ pub enum EnvelopeEdit {
     Sender(String),
 }
 
-/// What a program sends.
+/// A response of a milter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Response {
     /// Go on.
     Continue,
-    /// Go on without this program.
+    /// Go on without consulting this milter further.
     Accept,
     /// Drop the message, and tell the client that it was accepted.
     Discard,
     /// Refuse.
     Refuse(Reply),
-    /// The program needs no more of the body.
+    /// The milter needs no more of the body.
     Skip,
-    /// The program still works on it.
+    /// The milter is still working.
     Progress,
     /// Change the header.
     Header(HeaderEdit),
-    /// Replace the body. Several follow each other.
+    /// Replace the body. A long body arrives as several consecutive responses.
     Body(Bytes),
     /// Change the envelope.
     Envelope(EnvelopeEdit),
-    /// Keep the message away from its recipients, for this reason.
+    /// Quarantine the message, for this reason.
     Quarantine(String),
 }
 
@@ -148,13 +149,13 @@ fn write(out: &mut BytesMut, command: u8, data: &[&[u8]]) {
     data.iter().for_each(|part| out.put_slice(part));
 }
 
-/// Appends the offer that begins a session.
+/// Appends the option negotiation packet (`SMFIC_OPTNEG`), which begins a session.
 pub(super) fn write_offer(out: &mut BytesMut) {
     let numbers = [VERSION, ACTIONS, OPTIONS].map(u32::to_be_bytes);
     write(out, b'O', &numbers.each_ref().map(|number| number.as_slice()));
 }
 
-/// Appends a stage, after the facts ("macros") that belong to it.
+/// Appends the packet of a stage, preceded by a packet with its macros (`facts`).
 pub(super) fn write_stage(out: &mut BytesMut, stage: Stage, facts: &[(&str, &str)], data: &[&[u8]]) {
     if !facts.is_empty() {
         let command = [stage.command()];
@@ -190,7 +191,7 @@ pub(crate) fn read(input: &mut BytesMut) -> io::Result<Option<(u8, Bytes)>> {
     Ok(Some((packet.get_u8(), packet)))
 }
 
-/// Reads the answer to the offer: the options that the program has chosen.
+/// Parses the milter's reply to the option negotiation, and returns the options that it has chosen.
 pub(super) fn read_choice((command, mut data): (u8, Bytes)) -> io::Result<u32> {
     if command != b'O' || data.len() < 12 {
         return Err(invalid(&data));
@@ -246,12 +247,12 @@ fn header_edit(command: u8, mut data: Bytes) -> io::Result<HeaderEdit> {
     })
 }
 
-/// Returns the first text.
+/// Returns the first NUL-terminated string in `data`.
 fn text(data: &[u8]) -> String {
     String::from_utf8_lossy(data.split(|octet| *octet == 0).next().unwrap_or_default()).into_owned()
 }
 
-/// Reads a reply for the client. A percent sign is doubled in it.
+/// Parses the SMTP reply that a milter wants the client to get. The protocol escapes `%` as `%%`.
 fn reply(data: &[u8]) -> io::Result<Reply> {
     let text = text(data).replace("%%", "%") + "\r\n";
     let parsed = ReplyParser::default().parse(&mut text.as_bytes().into());

@@ -1,5 +1,5 @@
-//! All programs, for one SMTP connection. Each hears of the client, the envelope and the message, in the order of the
-//! settings, and sees what those before it have changed.
+//! Runs all milters for one SMTP connection. Each milter is sent the client, the envelope and the message, in
+//! the configured order, and sees the changes that earlier milters have made to the message.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::net::{NegotiatedTls, Reservation};
 use crate::smtp::codec::parameter::{BodyKind, MailParameters};
 use crate::smtp::codec::{ForwardPath, Reply, ReversePath};
 
-/// The configured programs. Cheap to clone.
+/// The configured milters. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Milters(Arc<[Milter]>);
 
@@ -30,31 +30,31 @@ struct Milter {
     breaker: CircuitBreaker,
 }
 
-/// What the programs need to know about a client.
+/// What the milters need to know about a client.
 #[derive(Debug, Clone, Copy)]
 pub struct MilterClient<'c> {
     /// This server's name.
     pub host: &'c str,
     /// The client's address.
     pub address: SocketAddr,
-    /// The name that it gave.
+    /// The client's HELO name.
     pub helo_name: &'c str,
-    /// Its TLS.
+    /// The negotiated TLS parameters, if the client uses TLS.
     pub tls: Option<&'c NegotiatedTls>,
     /// The account that has logged in.
     pub login: Option<&'c str>,
 }
 
-/// What an SMTP connection has with each program.
+/// The state of all milters for one SMTP connection.
 #[derive(Debug)]
 pub struct MilterSession {
     milters: Milters,
     links: Vec<Link>,
-    /// The client's name, TLS and account as the programs know them.
+    /// The client's HELO name, use of TLS and account, as last sent to the milters.
     greeting: Option<(String, bool, Option<String>)>,
 }
 
-/// What an SMTP connection has with one program.
+/// The state of one milter for one SMTP connection.
 #[derive(Debug)]
 enum Link {
     Closed,
@@ -62,35 +62,35 @@ enum Link {
         connection: Box<Connection>,
         message: MessageState,
     },
-    /// The program wants to hear no more of this client.
+    /// The milter has accepted the whole connection, and is not consulted again.
     Exempt,
-    /// It refuses all mail of this client.
+    /// The milter refuses all mail from this client.
     Refused(Reply),
 }
 
-/// The message that a program hears of.
+/// The state of the current message at one milter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum MessageState {
     None,
     Open,
-    /// It wants to hear no more of it.
+    /// The milter has accepted the message, and is not consulted about it again.
     Accepted,
     Discarded,
 }
 
-/// What the programs want for a message, besides changes of its text.
+/// What the milters request for a message, apart from changes to its header and body.
 #[derive(Debug, Default)]
 pub struct FilteredMessage {
-    /// Whether to drop it, and to tell the client that it was accepted.
+    /// Whether to drop the message, and to tell the client that it was accepted.
     pub is_discarded: bool,
-    /// Why to keep it away from its recipients.
+    /// The reason, if the message is to be quarantined.
     pub quarantine: Option<String>,
     /// Changes of the envelope, in order.
     pub envelope: Vec<EnvelopeEdit>,
 }
 
 impl Milters {
-    /// Connects to nothing yet.
+    /// Creates the milters without connecting to them.
     pub fn new(configs: &[FilterConfig]) -> Self {
         let milter = |config: &FilterConfig| Milter {
             address: config.address.clone(),
@@ -109,7 +109,7 @@ impl Milters {
 }
 
 impl MilterSession {
-    /// Begins a message: MAIL was received. `Err` is the reply to it.
+    /// Sends MAIL to the milters, which begins a message. `Err` is the reply to MAIL.
     pub async fn sender(
         &mut self,
         client: MilterClient<'_>,
@@ -145,7 +145,7 @@ impl MilterSession {
         Ok(())
     }
 
-    /// Tells the programs of a recipient. `Err` is the reply to RCPT.
+    /// Sends a recipient to the milters. `Err` is the reply to RCPT.
     pub async fn recipient(&mut self, path: &ForwardPath) -> Result<(), Reply> {
         let address = path.to_string();
         let arguments = format!("<{address}>\0");
@@ -156,8 +156,8 @@ impl MilterSession {
         Ok(())
     }
 
-    /// Shows the message to the programs, and makes their changes in it. `memory` is the reservation for it. `Err` is the
-    /// reply to the client.
+    /// Sends the message to the milters, and applies their changes to it. `memory` is the message's memory
+    /// reservation. `Err` is the reply to the client.
     pub async fn message(
         &mut self,
         id: &str,
@@ -194,7 +194,7 @@ impl Milter {
             Link::Exempt => return Ok(()),
             Link::Closed | Link::Open { .. } => {}
         }
-        // After failures, the message of one client at a time shows whether the program works again.
+        // While the circuit breaker is open, one real message at a time tests whether the milter works again.
         if self.breaker.permit(Instant::now()) == Permit::Skip {
             return self.unavailable();
         }
@@ -228,7 +228,7 @@ impl Milter {
         }
     }
 
-    /// Tells the program of a stage if it hears of the message.
+    /// Sends a stage to the milter, unless the milter has no open message.
     async fn tell(
         &self,
         link: &mut Link,
@@ -292,7 +292,8 @@ impl Milter {
         Ok(())
     }
 
-    /// Records a failure. Mail goes on without the program, or has to wait, as set.
+    /// Records a failure. Depending on the `unavailable` setting, mail is then accepted without this milter
+    /// or deferred.
     fn failed(&self, link: &mut Link, error: &io::Error) -> Result<(), Reply> {
         *link = Link::Closed;
         tracing::warn!(milter = %self.address, %error, "milter has failed");
@@ -310,7 +311,7 @@ impl Milter {
     }
 }
 
-/// Shows a message to a program. Returns its decision and the changes that it wants.
+/// Sends a message to a milter. Returns the milter's decision and the changes that it requests.
 async fn judge(
     connection: &mut Connection,
     id: &str,
