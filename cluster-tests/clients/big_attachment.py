@@ -1,4 +1,4 @@
-"""A 25 MB attachment by submission, read by IMAP (whole and in parts) and POP3, equal by SHA-256.
+"""Submits a 25 MB attachment, reads it by IMAP (whole and in parts) and by POP3, and compares the SHA-256 digests.
 
 Arguments: submissions port, IMAPS port, POP3S port, CA file, sender, recipient, password of both.
 """
@@ -41,7 +41,7 @@ with imaplib.IMAP4_SSL("localhost", int(imaps), ssl_context=context) as client:
     check(whole)
     size = int(client.fetch("1", "(RFC822.SIZE)")[1][0].split()[-1].rstrip(b")"))
     assert size == len(whole), (size, len(whole))
-    # As Apple Mail and many others read: piece by piece.
+    # Read it piece by piece, as Apple Mail and many other programs do.
     pieces, step = [], 4 * 1024 * 1024
     for start in range(0, size, step):
         pieces.append(client.fetch("1", "(BODY.PEEK[]<%d.%d>)" % (start, step))[1][0][1])

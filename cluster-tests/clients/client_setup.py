@@ -57,7 +57,7 @@ def thunderbird():
 
 
 def outlook(address):
-    """Returns the same by Autodiscover."""
+    """Returns login, host and port of IMAP and SMTP, as Autodiscover states them."""
     _, where = ask("GET", f"/autodiscover/autodiscover.json?Email={quote(address)}&Protocol=Autodiscoverv1", DOMAIN)
     url = f"https://{DOMAIN}/autodiscover/autodiscover.xml"
     assert json.loads(where) == {"Protocol": "AutodiscoverV1", "Url": url}, where
@@ -83,7 +83,7 @@ def outlook(address):
 
 
 def apple(address):
-    """Returns the same by a configuration profile, and the profile's identifiers."""
+    """Returns login, host and port of IMAP and SMTP from a configuration profile, and the profile's identifiers."""
     headers, profile = ask("GET", f"/email.mobileconfig?email={quote(address)}", DOMAIN)
     assert headers["Content-Type"] == "application/x-apple-aspen-config"
     _, signed = ask("GET", f"/email.mobileconfig?email={quote(address)}&signed=yes", DOMAIN)

@@ -1,4 +1,4 @@
-"""The Python package imapclient: folders by their use, append, search, sort, threads, flags, move, quota, rights, IDLE.
+"""The Python package imapclient: special-use folders, append, search, sort, threads, flags, move, quota, rights, IDLE.
 
 Arguments: IMAPS port, CA file, login, password, address with which a folder is shared.
 """

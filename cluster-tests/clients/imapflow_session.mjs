@@ -1,4 +1,4 @@
-// The Node package imapflow: folders by their use, append, search, parts, flags, move, and news while it waits.
+// The Node package imapflow: special-use folders, append, search, parts, flags, move, and updates during IDLE.
 //
 // Arguments: IMAPS port, CA file, login, password.
 

@@ -54,7 +54,7 @@ def create(url, secret=password, **more):
 
 
 def subscribe(path, **more):
-    """Returns the id and the code that the push service has got."""
+    """Creates a subscription. Returns its id and the verification code that the push service has received."""
     made = create(f"https://push.test:{port}{path}", **more)["created"]["new"]
     message = received[path].get(timeout=60)
     assert (message["@type"], message["pushSubscriptionId"]) == ("PushVerification", made["id"]), message
@@ -80,7 +80,7 @@ def deliver(node):
 
 
 def subscribe_and_revoke():
-    """Subscribes with an app password, which sees no other subscriptions, and deletes the password."""
+    """Subscribes with an app password, checks that it sees no other subscriptions, and deletes the password."""
     browser, headers = urllib.request.build_opener(urllib.request.HTTPCookieProcessor), {"Content-Type": "application/json"}
 
     def api(method, path, body=None):
@@ -97,7 +97,7 @@ def subscribe_and_revoke():
 
 
 def refused():
-    """Without the setting, loopback is refused by address and by name."""
+    """By default the server refuses a push URL on loopback, whether it is given by address or by name."""
     for host in ("127.0.0.1", "push.test"):
         error = create(f"https://{host}:{port}/mail")["notCreated"]["new"]
         assert error["properties"] == ["url"] and "no public address" in error["description"], error
@@ -115,12 +115,14 @@ def first():
     assert call("PushSubscription/get", {"properties": ["url"]})["type"] == "forbidden"
     subscribe_and_revoke()
 
-    # One push for each message, whichever node accepts it. A second one would be in the place of the next.
+    # Each message causes one push, whichever node accepts it. A duplicate push would be read in place of the next
+    # message's push, and fail the assertion.
     for node in range(len(nodes)):
         deliver(node)
         assert change("/mail")[1] == {"EmailDelivery": str(node + 1)}
 
-    # Flags change the state of Email, but not that of EmailDelivery. The service has dropped this subscription.
+    # A flag change alters the state of Email, but not that of EmailDelivery. The push service answers 410, so the
+    # server must delete this subscription.
     flags, code = subscribe("/flags")
     verify(flags, code)
     statuses["/flags"] = 410
@@ -140,7 +142,8 @@ def first():
 
 
 def later():
-    """The message that arrived while the service was down, and after the sending node had stopped."""
+    """Expects the push for the message that arrived while the push service was down, after the node that sent the
+    pushes had stopped."""
     assert change("/mail")[1] == {"EmailDelivery": "4"}
 
 

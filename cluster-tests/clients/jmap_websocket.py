@@ -64,7 +64,7 @@ for options, status in [({"additional_headers": {}}, 401), ({"subprotocols": Non
     except InvalidStatus as error:
         assert error.response.status_code == status, error
 assert close_code(b"binary") == 1003
-# The connection may be reset before the client has read why.
+# The connection may be reset before the client has read the close code.
 assert close_code(" " * (2 << 20) + "{}") in (1009, None)
 
 socket = open_socket()
@@ -100,7 +100,7 @@ assert [{name: value for name, value in one.items() if name != "id" and value is
     {"isTruncated": True, "isEncodingProblem": True, "data:asBase64": "anVtcGVkIG92ZXIgdGhlIIGBIGRvZy4=", "size": 43},
     {"isTruncated": True, "data:asText": "", "size": 11}], found
 
-# A message from a file of the same request, and the way back.
+# Import a message from a blob that the same request uploads, then find the message by its blob id.
 inbox = next(one["id"] for one in call(("Mailbox/get", {}))[0]["list"] if one["role"] == "inbox")
 _, imported = call(("Blob/upload", {"create": {"m": {"data": [{"data:asText": "Subject: made\r\n\r\nHello.\r\n"}]}}}),
                    ("Email/import", {"emails": {"e": {"blobId": "#m", "mailboxIds": {inbox: True}}}}))
@@ -111,7 +111,7 @@ assert [one["matchedIds"] for one in found["list"]] == [
     {"Mailbox": [inbox], "Thread": [email["threadId"]], "Email": [email["id"]]}, {"Mailbox": [], "Thread": [], "Email": []}], found
 assert unknown["type"] == "unknownDataType"
 
-# Push. The response shows that the message before it was handled.
+# Push. The response to Core/echo shows that the server has handled the preceding request to enable push.
 enable_push()
 call(("Core/echo", {}))
 deliver()

@@ -165,7 +165,7 @@ assert call("Quota/queryChanges", sinceQueryState=none)["added"] == [{"id": "Q0"
 for arguments, kind in [({"sinceQueryState": "x"}, "cannotCalculateChanges"), ({"sinceQueryState": none, "maxChanges": 0}, "tooManyChanges")]:
     assert calls(("Quota/queryChanges", arguments))[0][1]["type"] == kind
 
-# An event follows a change by IMAP.
+# A change made by IMAP causes a JMAP event.
 url = session["eventSourceUrl"].replace("{types}", "Email").replace("{closeafter}", "state").replace("{ping}", "30")
 request = urllib.request.Request(url, headers={"Authorization": authorization})
 with urllib.request.urlopen(request, context=context, timeout=60) as events:

@@ -20,7 +20,7 @@ import sys
 imaplib._MAXLINE = 10_000_000
 command, port, ca, login, password = sys.argv[1:6]
 client = imaplib.IMAP4_SSL("localhost", int(port), ssl_context=ssl.create_default_context(cafile=ca))
-# Or each message waits for a delayed acknowledgement.
+# Without TCP_NODELAY each message would wait for a delayed ACK.
 client.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 client.login(login, password)
 
@@ -51,7 +51,7 @@ def fill(separator, count):
     flags = ["\\Seen", "\\Answered", "\\Flagged", "\\Deleted", "\\Draft", "$Forwarded", "Wichtig", "$label1"]
     previous = None
     for number in range(count):
-        # Some messages are there twice.
+        # Some messages are duplicates.
         text = previous if previous and number % 50 == 49 else message(source, number)
         previous = text
         chosen = " ".join(flag for flag in flags if source.random() < 0.3)

@@ -83,7 +83,7 @@ check("POST", "/bodies/verify", 200)
 check("POST", "/session", 401, {"login": ann, "password": "wrong"})
 check("POST", "/session", 422, {"login": ann})
 
-# Every list and object, also where the server has none and says so.
+# Request every list and object, including those for which this server answers with an error.
 samples = {"address": ann, "name": "new.test", "id": "38M3ASWA0JFQCZ25", "mailbox": "1", "nonce": "once", "script": "main"}
 missing = {"/queue/{id}": 404, "/trace/{id}": 404, "/cluster": 400, "/region/held": 400, "/session": 400}
 missing["/region/drill"] = 400

@@ -7,7 +7,7 @@ import schemathesis
 from hypothesis import strategies as st
 from schemathesis.generation import GenerationMode
 
-# Half of the requests are about domains and addresses that may exist. Requests delete and create them again.
+# Half of the requests use domains and addresses that are likely to exist. Other requests delete and recreate them.
 label = st.text(string.ascii_lowercase + string.digits, min_size=1, max_size=8)
 domain = st.just("example.test") | st.builds("{}.{}".format, label, st.sampled_from(["test", "example"]))
 local = st.sampled_from(["ann", "bob", "all", "news"]) | st.text(string.ascii_letters + string.digits + "+-_'", min_size=1)
@@ -28,5 +28,5 @@ def form_is_accepted(ctx, response, case):
 
 @schemathesis.deserializer("application/x-ndjson")
 def last_line(ctx, response):
-    """Returns the last of the lines, each of which is a document of its own: the result or an error."""
+    """Returns the last line of the response, which is the result or an error. Each line is a JSON document."""
     return [json.loads(line) for line in response.text.splitlines()][-1]

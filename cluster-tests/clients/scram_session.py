@@ -42,7 +42,7 @@ class Scram:
 
 
 class Line:
-    """A connection with lines."""
+    """A connection that sends and reads lines."""
 
     def __init__(self, connection):
         self.connection, self.file = connection, connection.makefile("rb")

@@ -7,8 +7,8 @@ use std::sync::OnceLock;
 
 use crate::test_env::print_uncaptured;
 
-/// Returns the path of a binary of the first release, if `STERNA_OLD_BIN` names one. Tests of upgrades are
-/// skipped without it, and say so.
+/// Returns the path of a binary of the first release, if `STERNA_OLD_BIN` names one. Without that binary, the
+/// upgrade tests are skipped and print a notice.
 pub fn first_release() -> Option<PathBuf> {
     let path = env::var_os("STERNA_OLD_BIN").filter(|path| !path.is_empty());
     if path.is_none() {
@@ -17,7 +17,8 @@ pub fn first_release() -> Option<PathBuf> {
     path.map(PathBuf::from)
 }
 
-/// Returns the path of the binary of a neighbouring release, if `STERNA_OTHER_BIN` names one, or the tested one.
+/// Returns the path of the binary of a neighbouring release if `STERNA_OTHER_BIN` names one, otherwise the
+/// path of the binary under test.
 pub fn other_release() -> PathBuf {
     env::var_os("STERNA_OTHER_BIN").map_or_else(|| sterna().to_owned(), PathBuf::from)
 }
@@ -25,8 +26,8 @@ pub fn other_release() -> PathBuf {
 /// Returns the path of the binary. Without `STERNA_BIN` it is built first (once per process), in the same
 /// profile and target folder as the tests.
 ///
-/// It is built by the command that builds all tests: under `cargo test` nothing is left to do then, whereas
-/// `cargo build` would compile every dependency again with other features.
+/// The binary is built with the command that builds all tests. Under `cargo test` that command has nothing
+/// left to do, whereas `cargo build` would compile every dependency again with other features.
 pub fn sterna() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match env::var_os("STERNA_BIN") {

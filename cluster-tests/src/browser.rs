@@ -1,4 +1,4 @@
-//! Chromium without a window, driven by WebDriver (<https://www.w3.org/TR/webdriver2/>) through chromedriver.
+//! Headless Chromium, driven by WebDriver (<https://www.w3.org/TR/webdriver2/>) through chromedriver.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
@@ -15,7 +15,7 @@ use crate::host::{free_port, wait_for};
 
 /// Key under which WebDriver returns the id of an element.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
-/// Longest answer of the driver: a page takes a few seconds at most.
+/// Timeout for a response of the driver. A page takes a few seconds at most.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a page is shown.
@@ -38,7 +38,7 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts it. It reaches nothing but this machine.
+    /// Starts the browser. It can reach only this machine.
     pub fn start() -> Self {
         let port = free_port();
         let mut command = Command::new("chromedriver");
@@ -108,7 +108,7 @@ impl Browser {
         self.on_element(&xpath, "click", &json!({}));
     }
 
-    /// Types into the field with this label, after what it contains.
+    /// Types into the field with this label, appending to its content.
     pub fn type_into(&self, label: &str, text: &str) {
         let label = json!(label);
         let xpath = format!("//*[@id = //label[normalize-space(.) = {label}]/@for]");
@@ -174,7 +174,8 @@ impl Browser {
         errors.map(|entry| entry["message"].as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    /// Acts on the last element that is found and visible: a dialog comes after the page.
+    /// Acts on the last visible element that matches. The last one is chosen because a dialog follows the
+    /// page in the document.
     fn on_element(&self, xpath: &str, action: &str, body: &Value) {
         wait_for(&format!("{xpath} in the browser"), || {
             let found = self.call("POST", "/elements", &json!({ "using": "xpath", "value": xpath }));
@@ -205,7 +206,7 @@ impl Browser {
         let (body, port) = (body.to_string(), self.port);
         let head = format!("{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: close\r\n");
         write!(stream, "{head}Content-Length: {}\r\n\r\n{body}", body.len())?;
-        // The driver keeps the connection open all the same.
+        // The driver keeps the connection open despite `Connection: close`, so read by Content-Length.
         let (mut reader, mut octets) = (BufReader::new(stream), 0);
         for line in reader.by_ref().lines() {
             let line = line?.to_ascii_lowercase();
@@ -222,7 +223,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // The driver closes the browser, which would go on without it. Both may have exited by themselves.
+        // Let the driver close the browser, which would otherwise outlive it. Either may have exited already.
         let _ = self.request("DELETE", &format!("/session/{}", self.session), &json!({}));
         let _ = self.driver.kill();
         let _ = self.driver.wait();

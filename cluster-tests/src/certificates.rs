@@ -37,12 +37,13 @@ impl Default for Authority {
 }
 
 impl Authority {
-    /// Writes a certificate for `names` (host names and addresses) into `folder`, with its key and that of the CA.
+    /// Writes a certificate for `names` (host names and addresses) into `folder`, together with its key and
+    /// the CA's certificate.
     pub fn issue(&self, folder: &Path, names: &[&str]) -> Certificates {
         self.sign(folder, params(names))
     }
 
-    /// Does the same with a certificate that expired long ago.
+    /// As [`Self::issue`], but the certificate expired long ago.
     pub fn issue_expired(&self, folder: &Path, names: &[&str]) -> Certificates {
         let mut params = params(names);
         (params.not_before, params.not_after) = (date_time_ymd(2001, 1, 1), date_time_ymd(2002, 1, 1));
@@ -71,7 +72,8 @@ fn params(names: &[&str]) -> CertificateParams {
     params
 }
 
-/// Writes the files into `folder`, with a certificate for `names` (host names and addresses) of a new CA.
+/// Creates a new CA and a certificate for `names` (host names and addresses), and writes the files into
+/// `folder`.
 pub fn generate(folder: &Path, names: &[&str]) -> Certificates {
     Authority::default().issue(folder, names)
 }

@@ -58,7 +58,7 @@ impl TestCluster {
         Self { nodes, numbers: [1, 2, 3], shared: Some(folder) }
     }
 
-    /// Prepares a frontend for a cluster [`Self::of_voters`]. Does not start it.
+    /// Prepares a frontend for a cluster that [`Self::of_voters`] has prepared. Does not start it.
     pub fn frontend(&self) -> TestServer {
         let known = std::fs::read_to_string(self.nodes[0].configuration()).expect("a configuration");
         let voters = known.lines().find(|line| line.starts_with("voters = ")).expect("a list");
@@ -91,7 +91,8 @@ impl TestCluster {
     pub fn replace(&mut self, place: usize, by: usize) {
         self.nodes[by].cli(&["cluster", "remove", &self.numbers[place].to_string()]);
         self.nodes[place].kill();
-        // Not in this process, which may have to serve the disk.
+        // Delete the folder in a child process, because this process may have to serve the disk's FUSE
+        // requests.
         programs::run(Command::new("rm").arg("-rf").arg(self.nodes[place].data())).succeeded();
         let join = join_command(&self.nodes[by], 1);
         self.nodes[place].cli(&join.iter().map(String::as_str).collect::<Vec<_>>());
@@ -136,7 +137,8 @@ pub fn node(options: &Options) -> TestServer {
     node_behind(options, |port| port)
 }
 
-/// As [`node`], but other nodes reach it through the port that `door` returns for its own.
+/// As [`node`], but other nodes reach it through another port. `door` gets the node's own port and returns
+/// that other port.
 pub fn node_behind(options: &Options, door: impl FnOnce(u16) -> u16) -> TestServer {
     let port = free_port();
     let door = door(port);

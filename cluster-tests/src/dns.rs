@@ -82,7 +82,7 @@ impl NameServer {
         self.add(name(owner), RData::TXT(TXT::new(parts.collect())));
     }
 
-    /// Gives an address a name.
+    /// Adds a PTR record that maps an address to a host name.
     pub fn add_host_name(&self, address: Ipv4Addr, host: &str) {
         self.add(Name::from(std::net::IpAddr::from(address)), RData::PTR(PTR(name(host))));
     }

@@ -1,4 +1,4 @@
-//! Debian's Dovecot in a folder of its own, with mail that is to move to Sterna.
+//! Debian's Dovecot in a folder of its own, as the source of mail that tests import into Sterna.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
@@ -14,7 +14,7 @@ use crate::host::{free_port, wait_for};
 /// Password of all its users.
 pub const PASSWORD: &str = "dovecot-word";
 
-/// User and group of the mail, which exist in no file.
+/// User and group id that own the mail. They need no entry in `/etc/passwd`.
 const USER: u32 = 5000;
 
 /// A running Dovecot with Maildirs. Dropping it stops it.
@@ -27,7 +27,8 @@ pub struct Dovecot {
 }
 
 impl Dovecot {
-    /// Starts it on 127.0.0.1. Any login name has an account. `None` without root, which it needs.
+    /// Starts Dovecot on 127.0.0.1. Every login name has an account. Returns `None` unless the test runs as
+    /// root, which Dovecot needs.
     pub fn start() -> Option<Self> {
         if !rustix::process::geteuid().is_root() {
             return None;
@@ -41,7 +42,7 @@ impl Dovecot {
         fs::create_dir(&mail).expect("a writable folder");
         std::os::unix::fs::chown(&mail, Some(USER), Some(USER)).expect("root may do that");
         fs::write(dovecot.path("dovecot.conf"), dovecot.configuration()).expect("a writable folder");
-        // Its daemons keep none of our files open.
+        // Standard streams go to `/dev/null`, so that Dovecot's daemons keep none of the test's files open.
         let mut command = Command::new("dovecot");
         command.arg("-c").arg(dovecot.path("dovecot.conf"));
         let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();

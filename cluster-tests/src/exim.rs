@@ -24,7 +24,8 @@ pub struct Exim {
 }
 
 impl Exim {
-    /// Starts it as these hosts, which listen at `port` and forward all mail to `next_port` on 127.0.0.1. Needs root.
+    /// Starts Exim as these mail hosts, which listen at `port` and forward all mail to `next_port` on
+    /// 127.0.0.1. Needs root.
     pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path();

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 /// Default timeout. CI machines are slow and shared.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Returns a TCP port that is free on loopback, each one once per process. Ports are below the ephemeral
-/// range, so that no client takes one before the server binds it.
+/// Returns a TCP port that is free on loopback. No port is returned twice in a process. Ports are below the
+/// ephemeral range, so that no client takes one before the server binds it.
 pub fn free_port() -> u16 {
     const FIRST: u16 = 12_000;
     const COUNT: u16 = 20_000;
@@ -24,7 +24,8 @@ pub fn free_port() -> u16 {
     panic!("no free port on loopback");
 }
 
-/// Returns a loopback address, each one once per process, for servers that need a well-known port.
+/// Returns a loopback address for a server that needs a well-known port. No address is returned twice in a
+/// process.
 pub fn loopback_address() -> Ipv4Addr {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let [high, low] = NEXT.fetch_add(1, Ordering::Relaxed).to_be_bytes();
@@ -37,7 +38,7 @@ pub fn wait_for<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
     wait_within(TIMEOUT, what, condition)
 }
 
-/// As [`wait_for`] with another timeout, for work that takes longer the more data there is.
+/// As [`wait_for`] with another timeout, for work that takes longer with more data.
 pub fn wait_within<T>(timeout: Duration, what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let begin = Instant::now();
     loop {
@@ -46,7 +47,8 @@ pub fn wait_within<T>(timeout: Duration, what: &str, mut condition: impl FnMut()
             return value;
         }
         assert!(begin.elapsed() < timeout, "timed out waiting for {what}");
-        // Many conditions start a program. In a long wait they must leave the processors to other tests.
+        // Many conditions start a program. Poll less often in a long wait, to leave the processors to other
+        // tests.
         let pause = (asked.elapsed() * 5).min(begin.elapsed() / 4);
         std::thread::park_timeout(pause.clamp(Duration::from_millis(20), Duration::from_secs(1)));
     }

@@ -26,7 +26,8 @@ impl Knot {
         Self::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), zone, &records)
     }
 
-    /// Starts it as the primary server of `zone` with these records, one in each line, at this address of the host.
+    /// Starts Knot at this address of the host, as the primary server of `zone`. `records` contains one
+    /// record per line.
     pub fn start_at(address: SocketAddr, zone: &str, records: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path();

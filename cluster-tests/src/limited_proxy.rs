@@ -53,7 +53,7 @@ impl LimitedProxy {
     }
 }
 
-/// Connects the two until the server has sent this many octets, or one of them closes.
+/// Forwards data between client and server until the server has sent this many octets, or either side closes.
 fn pass(mut client: &TcpStream, mut server: &TcpStream, octets: usize) {
     let (mut from_client, mut to_server) =
         (client.try_clone().expect("a socket"), server.try_clone().expect("a socket"));

@@ -18,7 +18,7 @@ use crate::host::TIMEOUT;
 pub struct LineClient {
     stream: Stream,
     received: Vec<u8>,
-    // What is waited for, for the message of a timeout.
+    // Describes what the client waits for. It is printed after a timeout.
     awaited: String,
 }
 
@@ -224,7 +224,7 @@ impl LineClient {
         let _ = socket.shutdown(Shutdown::Write);
     }
 
-    /// Sets what is waited for, for the message of a timeout.
+    /// Sets the description of what the client waits for, which is printed after a timeout.
     pub fn await_now(&mut self, what: String) {
         self.awaited = what;
     }

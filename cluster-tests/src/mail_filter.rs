@@ -1,4 +1,5 @@
-//! Real programs that scan mail: rspamd, SpamAssassin's spamd and clamd, each with the least configuration, and a milter.
+//! Real programs that scan mail: rspamd, SpamAssassin's spamd and clamd, each with a minimal configuration,
+//! and a milter.
 
 use std::fs::{self, Permissions};
 use std::net::TcpStream;
@@ -31,7 +32,7 @@ impl MailFilter {
     pub fn rspamd() -> Self {
         Self::start(|folder, port| {
             let domains = folder.join("domains");
-            // Its own list takes half a minute to load.
+            // Replace rspamd's own list of top-level domains, which takes half a minute to load.
             fs::write(&domains, "test\n").expect("a writable folder");
             let settings = format!(
                 "options {{ pidfile = {pid:?}; control_socket = \"{control} mode=0600\"; filters = \"\";\n\
@@ -53,7 +54,7 @@ impl MailFilter {
     /// Starts SpamAssassin's spamd without network tests.
     pub fn spamd() -> Self {
         Self::start(|folder, port| {
-            // It does not read mail as root.
+            // spamd does not scan mail as root, so its folders must be accessible to another user.
             let learned = folder.join("learned");
             fs::create_dir(&learned).expect("a writable folder");
             for (path, mode) in [(folder, 0o755), (&learned, 0o777)] {
@@ -73,7 +74,7 @@ impl MailFilter {
         })
     }
 
-    /// Returns how many messages spamd has learned to be spam, and how many to be none.
+    /// Returns how many messages spamd has learned as spam, and how many as ham.
     pub fn learned(&self) -> (u32, u32) {
         let database = self.folder.path().join("learned/bayes");
         let mut command = Command::new("sa-learn");
@@ -108,13 +109,13 @@ impl MailFilter {
     /// Starts a milter that does what a message's subject says (`clients/test_milter.py`).
     pub fn milter() -> Self {
         let mut filter = Self::start(|_, port| {
-            // The module belongs to the Python of the system.
+            // The milter module is installed only for the system's Python.
             let mut command = Command::new("/usr/bin/python3");
             let script = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/test_milter.py");
             command.args([script, &port.to_string()]);
             command
         });
-        // After SIGTERM it waits for connections that are open.
+        // After SIGTERM the milter would wait for its open connections.
         filter.stop = Signal::KILL;
         filter
     }
@@ -139,7 +140,7 @@ impl MailFilter {
 
 impl Drop for MailFilter {
     fn drop(&mut self) {
-        // SIGTERM lets it stop its workers too.
+        // SIGTERM lets the filter stop its workers too.
         if let Some(pid) = rustix::process::Pid::from_raw(self.child.id() as i32) {
             let _ = rustix::process::kill_process(pid, self.stop);
         }

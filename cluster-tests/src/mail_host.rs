@@ -1,4 +1,4 @@
-//! A mail host of another domain, which Postfix or Exim plays.
+//! A mail host of another domain, run by Postfix or Exim.
 
 use std::net::{Ipv4Addr, TcpStream};
 
@@ -10,7 +10,7 @@ use crate::host::wait_for;
 pub struct MailHost {
     /// The address on loopback at which it listens.
     pub address: Ipv4Addr,
-    /// The certificate, with those of its CAs. `None`: it offers no TLS.
+    /// The host's certificate and those of its CAs; `None` if the host offers no TLS.
     pub tls: Option<Certificates>,
 }
 

@@ -12,9 +12,9 @@ use crate::certificates::{self, Certificates};
 use crate::host::{free_port, wait_for};
 use crate::programs::run;
 
-/// Entry below which all others are.
+/// Base DN of all entries.
 pub const BASE: &str = "dc=example,dc=test";
-/// Name that may search.
+/// DN that is allowed to search.
 pub const READER: &str = "cn=reader,dc=example,dc=test";
 /// Its password.
 pub const READER_PASSWORD: &str = "reader word";

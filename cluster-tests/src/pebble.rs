@@ -61,7 +61,7 @@ impl Pebble {
         fs::write(&path, configuration.to_string()).expect("a writable folder");
         let mut command = Command::new("pebble");
         command.arg("-config").arg(path).arg("-dnsserver").arg(options.name_server.to_string());
-        // It would wait for up to 15 seconds before each validation.
+        // Without this setting Pebble waits for up to 15 seconds before each validation.
         command.env("PEBBLE_VA_NOSLEEP", "1");
         let program = Background::start(&mut command, folder.path());
         let pebble = Self { program, folder, port, management };
@@ -69,13 +69,14 @@ impl Pebble {
         pebble
     }
 
-    /// Returns the settings with which a server uses it.
+    /// Returns the settings with which a server uses this authority.
     pub fn settings(&self) -> String {
         let (port, authority) = (self.port, self.folder.path().join("ca.pem"));
         format!("directory = \"https://localhost:{port}/dir\"\nauthority = {authority:?}\n")
     }
 
-    /// Returns a file with the root certificate of what it issues. It is a new one after each start.
+    /// Returns a file with the root of the certificates that Pebble issues. Pebble creates a new root at each
+    /// start.
     pub fn root(&self) -> PathBuf {
         let path = self.folder.path().join("root.pem");
         fs::write(&path, self.get("/roots/0").succeeded().stdout).expect("a writable folder");

@@ -38,7 +38,8 @@ pub struct RelayHost {
 }
 
 impl RelayHost {
-    /// Starts it on 127.0.0.1. It forwards all mail to `next_port` there. `None` without root, which Postfix needs.
+    /// Starts Postfix on 127.0.0.1. It forwards all mail to `next_port` on the same address. Returns `None`
+    /// unless the test runs as root, which Postfix needs.
     pub fn start(next_port: u16) -> Option<Self> {
         Self::start_with(next_port, "", "", None)
     }
@@ -107,7 +108,7 @@ impl RelayHost {
         relay.create_account();
         let mut postfix = Command::new("postfix");
         if let Some(address) = name_server {
-            // It reads no other file for this.
+            // Postfix takes its name servers only from /etc/resolv.conf, so mount another file over it.
             let file = relay.path("resolv.conf");
             fs::write(&file, format!("nameserver {address}\n")).expect("a writable folder");
             postfix = Command::new("unshare");
@@ -115,8 +116,8 @@ impl RelayHost {
             postfix.args(["--mount", "sh", "-c", script]).arg(file).arg("postfix");
         }
         run(postfix.arg("-c").arg(relay.path("etc")).arg("start")).succeeded();
-        // Its daemons write to the log through a socket that holds ten lines. Should they fill it before the process that
-        // reads it runs, they block each other.
+        // Postfix's daemons write to the log through a socket that buffers ten lines. If they fill it before
+        // the logging process has started, they deadlock. So wait until the log works.
         wait_for("Postfix's log", || relay.log().contains("daemon started").then_some(()));
         for port in [relay.starttls_port, relay.implicit_port, relay.plain_port] {
             wait_for("Postfix", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
@@ -183,8 +184,9 @@ impl RelayHost {
     }
 }
 
-/// Keeps only the last value of each setting. Postfix warns of others, once in each process, and its log holds ten lines
-/// until the process runs that reads them: all would wait for each other.
+/// Keeps only the last value of each setting. Each Postfix process warns about repeated settings. The
+/// warnings could fill the log socket, which buffers ten lines, before the logging process has started, and
+/// Postfix would deadlock.
 fn without_repetitions(settings: &str) -> String {
     let pairs =
         settings.lines().map(|line| line.split_once(" = ").unwrap_or((line.trim_end_matches(" ="), "")));
@@ -262,7 +264,8 @@ smtpd_client_connection_rate_limit = 0
 anvil_status_update_time = 3600s
 ";
 
-/// Waits less than usual for a region that does not answer, and tries the next server meanwhile.
+/// Settings with which Postfix waits less than usual for a region that does not answer, and tries the next
+/// server meanwhile.
 const BY_MX_RECORDS: &str = "\
 default_transport = smtp
 smtp_host_lookup = dns

@@ -349,7 +349,7 @@ impl TestServer {
         text += "[pop3]\n";
         text += &(listen("pop3", Service::Pop3) + &listen("pop3s", Service::Pop3s));
         text += &format!("[http]\n{}", listen("listen", Service::Http));
-        // Another binary is one of an earlier release, which may not know these sections.
+        // A binary in the options belongs to an earlier release, which may not know these sections.
         if options.binary.is_none() {
             text += &format!("[managesieve]\n{}", listen("listen", Service::ManageSieve));
             text += &format!("[monitoring]\n{}", listen("listen", Service::Monitoring));
@@ -358,7 +358,7 @@ impl TestServer {
                 text += "[doctor]\ndaily = false\n";
             }
         }
-        // Tests must not query real name servers: the default address does not answer.
+        // Tests must not query real name servers, so the default is an address that does not answer.
         let name_server = options.name_server.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, 9).into());
         text += &format!("[dns]\nservers = [\"{name_server}\"]\n");
         text += &format!("[outbound]\nport = {}\nloopback = true\n", options.outbound_port.unwrap_or(25));

@@ -1,5 +1,5 @@
-//! A signed root zone: Knot DNS signs it, and unbound validates the answers for others, as on the machine of a mail server.
-//! Neither asks any other server.
+//! A signed root zone. Knot DNS signs it, and unbound is the validating resolver, as on the machine of a mail
+//! server. Neither queries any other server.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};

@@ -104,7 +104,7 @@ impl SqlServer {
     pub fn stop(&mut self) {
         let Some(program) = self.program.take() else { return };
         if self.product == Product::PostgreSql {
-            // Its other processes and its shared memory would outlast a kill.
+            // A kill would leave PostgreSQL's other processes and its shared memory behind.
             run(self.postgres("pg_ctl").args(["stop", "--mode=immediate"]));
         }
         drop(program);

@@ -1,4 +1,4 @@
-//! Reads settings of tests from environment variables, and prints past cargo's capture.
+//! Reads settings of tests from environment variables, and prints output that cargo does not capture.
 
 use std::io::Write as _;
 
@@ -7,7 +7,7 @@ pub fn setting(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|value| value.parse().unwrap_or_else(|_| panic!("{name} is a number")))
 }
 
-/// Prints even if the test passes, when cargo's capture would hide it.
+/// Prints text that is shown even if the test passes, by bypassing cargo's output capture.
 pub fn print_uncaptured(text: &str) {
     // Standard error may be closed.
     let _ = writeln!(std::io::stderr(), "{text}");

@@ -1,4 +1,5 @@
-//! An OpenTelemetry collector that keeps what it gets. It decodes with the project's own protocol definitions.
+//! An OpenTelemetry collector that keeps the spans that it receives. It decodes them with OpenTelemetry's own
+//! protocol definitions.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};

@@ -68,7 +68,8 @@ impl WebProgram {
     }
 }
 
-/// Creates the database, and the settings that the container image of the recipe makes by itself.
+/// Creates the database, and the settings that the container image in `helm/compose-webmail.yaml` generates
+/// by itself.
 fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
     let (database, configuration) = (folder.join("database"), folder.join("config"));
     let schema = format!(
@@ -91,7 +92,8 @@ fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
     configuration
 }
 
-/// Returns the lines of a list or map of this service in the recipe, with the names and ports of `server`.
+/// Returns the lines of the list or map `key` of this service in `helm/compose-webmail.yaml`, with the names
+/// and ports of `server` filled in.
 fn recipe(server: &TestServer, service: &str, key: &str) -> Vec<String> {
     let ports = [(2993, Service::Imaps), (2465, Service::Submissions), (4190, Service::ManageSieve)];
     let adapt = |line: &str| {

@@ -14,9 +14,9 @@ use sterna_cluster_tests::pebble::{ACCOUNT, Pebble, PebbleOptions};
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
 
-/// The first day of a certificate's life is enough for tests that do not renew it.
+/// One day is long enough for tests that do not renew the certificate.
 const LIFETIME_SECONDS: u64 = 24 * 60 * 60;
-/// Nodes read the stored certificates at least every minute.
+/// Timeout for a certificate to reach all nodes. They read the stored certificates at least every minute.
 const SPREAD: Duration = Duration::from_secs(90);
 
 fn authority(name_server: SocketAddr) -> PebbleOptions {
@@ -35,8 +35,8 @@ fn name_server() -> NameServer {
     names
 }
 
-/// Connects with OpenSSL, which requests `name` and checks the certificate against it and `root`, but not its
-/// validity: that of some tests is short.
+/// Connects with OpenSSL, which requests `name` and checks the certificate against that name and `root`. It
+/// does not check the validity period, because some tests use short-lived certificates.
 fn connect(server: &TestServer, service: Service, name: &str, root: &Path) -> Run {
     let mut client = Command::new("openssl");
     client.args(["s_client", "-verify_return_error", "-no_check_time", "-servername", name]);
@@ -90,7 +90,7 @@ fn failed_order_is_reported_and_repeated() {
 fn cluster_shares_certificate_and_challenges() {
     let (names, bodies) = (name_server(), tempfile::tempdir().expect("a temporary folder"));
     let ports = [(); 3].map(|()| free_port());
-    // The authority reaches the last node only, as a load balancer may decide.
+    // The authority reaches only the last node, as can happen behind a load balancer.
     let pebble = Pebble::start(&PebbleOptions { http_port: ports[2], ..authority(names.address()) });
     let options = |place: usize| {
         let settings = format!(
@@ -103,7 +103,7 @@ fn cluster_shares_certificate_and_challenges() {
     };
     let cluster = TestCluster::start_each(&[], options);
 
-    // The first order fails: that node did not run yet.
+    // The first order has failed, because the last node was not running yet. SIGHUP triggers another one.
     let root = pebble.root();
     cluster.nodes[0].reload();
     for node in &cluster.nodes {
@@ -135,7 +135,7 @@ fn certificate_is_renewed_and_survives_restart() {
     let first = certificate(wait_for_certificate(&server, HOST_NAME, &root));
     wait_for("the renewal", || (current(&server) != first).then_some(()));
 
-    // Without the authority only the stored one can be used.
+    // With the authority stopped, the restarted server can only use the stored certificate.
     drop(pebble);
     server.kill();
     server.run();

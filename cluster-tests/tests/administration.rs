@@ -1,4 +1,4 @@
-//! What administrators meet in their first hour: mistakes are named, and commands leave a usable server.
+//! What administrators meet in their first hour: errors name the mistake, and commands leave a usable server.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -113,7 +113,7 @@ fn renamed_account_keeps_mail_shares_and_groups() {
         server.cli(&["group", "show", &team]).stdout + &server.cli(&["group", "members", &team]).stdout;
     assert!(group.matches(&anna).count() == 2 && !group.contains(&ann), "{group}");
 
-    // It can be repeated, and taken back.
+    // The rename can be repeated, and reversed.
     server.cli(&["account", "rename", &ann, &anna]);
     server.cli(&["account", "rename", &anna, &ann]);
     assert_eq!(mail::count(&server, "ann"), 5);
@@ -145,7 +145,7 @@ fn changes_and_refused_logins_are_logged() {
 
 #[test]
 fn server_writes_no_core_dumps() {
-    // As where the system allows them.
+    // Raise the limit, as on a system that allows core dumps.
     let maximum = getrlimit(Resource::Core).maximum;
     setrlimit(Resource::Core, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
     let server = TestServer::start(&[]);

@@ -10,7 +10,7 @@ use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{HOST_NAME, Options, Service, TestServer};
 
-/// Certificates are read every minute.
+/// Timeout for a renewal. The server reads its certificates every minute.
 const RENEWAL: Duration = Duration::from_secs(150);
 
 /// Connects with OpenSSL, which requests `name` and checks the certificate against it and `authority`.
@@ -52,7 +52,8 @@ fn renewed_certificates_are_used_without_restart() {
         connect(&server, name, authority).succeeded();
     }
     connect(&server, HOST_NAME, server.authority()).succeeded();
-    // Other names get the default certificate, from the same authority, which does not contain them.
+    // Other names get the default certificate. It is from the same authority, but is not valid for these
+    // names.
     let other = connect(&server, "example.com", server.authority()).failed();
     assert!(other.all().contains("hostname mismatch"), "{}", other.all());
 
@@ -73,7 +74,7 @@ fn renewed_certificates_are_used_without_restart() {
     };
     assert!(errors.len() == 1 && errors.iter().all(is_expected), "{errors:#?}");
 
-    // SIGHUP does not wait for the next minute.
+    // After SIGHUP the server reads the certificates at once.
     let next = certificates(folder.path(), "next", &["example.net", "*.example.net"]);
     fs::copy(&next.certificate, certificate).expect("a writable folder");
     fs::copy(&next.key, key).expect("a writable folder");

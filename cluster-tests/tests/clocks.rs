@@ -23,10 +23,10 @@ fn attempts(server: &TestServer) -> u64 {
     entries[0]["recipients"][0]["attempts"].as_u64().expect("a number")
 }
 
-/// Checks that the message is tried again: it neither waits for another time nor was it given up.
+/// Checks that the message is still being retried: it is neither postponed nor given up.
 #[track_caller]
 fn is_tried_on(server: &TestServer, when: &str) {
-    // One attempt may have begun before; the next one has not.
+    // Wait for two more attempts, because the first of them may have begun before this call.
     let before = attempts(server);
     wait_for(&format!("attempts {when}"), || (attempts(server) >= before + 2).then_some(()));
 }

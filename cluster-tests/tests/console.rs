@@ -17,7 +17,7 @@ use crate::support::mail;
 const DESKTOP: View = View { width: 1280, height: 800, is_dark: false };
 const PHONE: View = View { width: 390, height: 844, is_dark: true };
 
-/// Name of an account that would run a script if it was taken for markup.
+/// Name of an account that would run a script if the console treated it as markup.
 const MARKUP: &str = "<img src=x onerror=alert(1)>";
 
 /// Lists what is wrong with a page on a narrow screen, or for screen readers.
@@ -53,7 +53,8 @@ fn inspect(browser: &Browser, page: &str) {
     browser.set_view(DESKTOP);
 }
 
-/// Waits until the browser has drawn this many QR codes: its policy for images might forbid them.
+/// Waits until the browser has drawn this many QR codes, which shows that the content security policy allows
+/// these images.
 fn await_qr_codes(browser: &Browser, count: usize) {
     let script = "return [...document.querySelectorAll('img[alt=\"QR code\"]')].filter((one) => one.naturalWidth).length";
     wait_for("QR codes", || (browser.run(script) == count).then_some(()));
@@ -97,7 +98,7 @@ fn await_absence(browser: &Browser, text: &str) {
     wait_for(&format!("{text:?} to go away"), || (browser.run(&script) == false).then_some(()));
 }
 
-/// Checks that the browser gets a policy, and that this keeps inline scripts from running.
+/// Checks that the browser gets a content security policy, and that the policy blocks inline scripts.
 fn check_content_security_policy(browser: &Browser) {
     let policy = browser.run("return fetch('/').then((page) => page.headers.get('Content-Security-Policy'))");
     let policy = policy.as_str().expect("a policy");
@@ -120,7 +121,7 @@ fn check_domain_and_group(server: &TestServer, browser: &Browser) {
     browser.run(&format!("location.hash = '#/domains/{DOMAIN}'"));
     browser.await_text("_dmarc");
     browser.await_text("the key is not published");
-    // The field has 0.
+    // The field already contains 0, and the typed digit is appended.
     browser.type_into("Aliases that each user may create", "2");
     browser.click("Save");
     browser.await_text("Saved.");
@@ -148,7 +149,8 @@ fn check_accounts(server: &TestServer, browser: &Browser) {
     browser.type_into("Search", "CAROL");
     await_absence(browser, MARKUP);
     browser.await_text(&address("carol"));
-    // A search that has not begun yet must not lead back from the next page. Timers fire in the order of their times.
+    // A search whose timer has not fired yet must not navigate back after a click has opened another page.
+    // Timers fire in the order of their deadlines, so the check runs after the search's timer.
     let leave = "document.querySelector('[type=search]').dispatchEvent(new Event('input'));
         document.querySelector('main tbody a').click();
         return new Promise((done) => setTimeout(() => done(decodeURIComponent(location.hash)), 300))";
@@ -308,7 +310,7 @@ fn administrator_clicks_through_console() {
     inspect(&browser, "login");
     check_content_security_policy(&browser);
     browser.log_in(&address("ann"), PASSWORD);
-    // The browser reports the inline script, and that the first request finds no session.
+    // Discard the expected errors: the blocked inline script, and the first request, which has no session.
     browser.errors();
     browser.await_text("a single server");
     inspect(&browser, "overview");
@@ -325,7 +327,7 @@ fn administrator_clicks_through_console() {
     browser.click("Log out");
     browser.await_text("Log in");
     check_own_page(&server, &browser);
-    // A single server has no cluster, which the browser reports too.
+    // On a single server the request for the cluster fails, and the browser reports that as an error.
     let errors: Vec<String> =
         browser.errors().into_iter().filter(|error| !error.contains("/v1/cluster")).collect();
     assert!(errors.is_empty(), "{errors:?}");

@@ -15,7 +15,7 @@ use crate::support::mail;
 fn mail_goes_only_to_hosts_with_matching_certificate() {
     let sink_port = free_port();
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
-    // Postfix starts as root only.
+    // Postfix starts only as root.
     let Some(postfix) = RelayHost::start_sender(sink_port, sink_port) else { return };
     let digest = certificates::digest(postfix.certificate());
     let (port, wrong) = (postfix.starttls_port, "00".repeat(32));
@@ -28,7 +28,7 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
     let options = Options {
         name_server: Some(names.address()),
         outbound_port: Some(port),
-        // The section [outbound] comes last.
+        // The section [outbound] comes last in the configuration, so this line is added to it.
         settings: "dane = true\n".to_owned(),
         ..Options::default()
     };

@@ -1,4 +1,5 @@
-//! Mail that a user has deleted by IMAP comes back by command, and a legal hold keeps the account.
+//! Commands restore mail that a user has deleted by IMAP, and a legal hold prevents the deletion of the
+//! account.
 
 use std::fs;
 
@@ -81,7 +82,7 @@ fn legal_hold_keeps_account_and_its_deleted_mail() {
     }
     server.cli(&["account", "show", &address("adam")]);
 
-    // The second export finds a message with a lower UID than the first.
+    // The second export must find a message with a lower UID than the message of the first export.
     let folder = tempfile::tempdir().expect("a folder");
     let export = ["export", &ann, folder.path().to_str().expect("UTF-8"), "--deleted"];
     let mut wire = mail::log_in(&server, "ann");

@@ -25,7 +25,7 @@ impl Demo {
         let output = BufReader::new(child.stdout.take().expect("a pipe"));
         let (sender, lines) = channel();
         std::thread::spawn(move || {
-            // Ends with the demo, or with the test.
+            // The thread ends when the demo exits or the test ends.
             output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line).ok())
         });
         Self { child, keys, lines, shown: Vec::new() }

@@ -61,7 +61,7 @@ fn directory_follows_its_file() {
     assert!(exported.contains("Ann Müller") && exported.contains("dora@elsewhere.test"), "{exported}");
     assert_eq!(count(&apply(&exported, &["--prune", "--prune-accounts"])), 0, "{exported}");
 
-    // Bob and the alias of old are not in the file.
+    // The account `bob` and the alias `old` are not in the file. `--prune` deletes only the alias.
     let shorter = FILE.replace(", \"dora@elsewhere.test\"", "").replace("trash_days = 7\n", "");
     let changed = apply(&shorter, &["--prune"]);
     let names: Vec<&str> = changed["changes"]

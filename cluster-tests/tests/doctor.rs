@@ -30,7 +30,7 @@ fn finding(findings: &Value, check: &str) -> Value {
 fn one_node_runs_doctor_at_two_and_alerts() {
     let (names, clock) = (NameServer::start(), FakeClock::default());
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed();
-    // 01:00 UTC, on the next day that has it.
+    // Set the clock forward to the next 01:00 UTC.
     let offset = (3600 - now).rem_euclid(86_400);
     clock.set(offset);
     let bodies = tempfile::tempdir().expect("a temporary folder");
@@ -54,7 +54,8 @@ fn one_node_runs_doctor_at_two_and_alerts() {
     for check in ["quorum", "cluster", "versions"] {
         assert_eq!(finding(&last["findings"], check)["state"], "ok", "{last:#}");
     }
-    // The lease is released after the line in the log.
+    // The first run releases its lease only after it has written the log line, so a second run may have to
+    // wait.
     wait_for("a second run", || json(third, &["doctor", "--store"])["started"].as_i64());
     assert_eq!(logged("doctor finding persists"), 0);
     let last = json(first, &["doctor", "--store"]);
@@ -75,7 +76,7 @@ fn listed_address_is_problem_until_accepted() {
     code("2.0.0.127.list.test", [127, 0, 0, 2]);
     code("7.2.0.192.list.test", [127, 0, 0, 3]);
     code("8.2.0.192.list.test", [127, 255, 255, 254]);
-    // After its domain has expired, a list may have every address.
+    // A block list whose domain has expired may report every address as listed.
     for address in ["2.0.0.127", "1.0.0.127", "7.2.0.192"] {
         code(&format!("{address}.expired.test"), [127, 0, 0, 2]);
     }
@@ -123,7 +124,7 @@ fn listed_address_is_problem_until_accepted() {
     assert!(refused(&server, &["doctor", "--accept", "0"]).contains("no finding has the id 0"));
 }
 
-/// Records of others, and an earlier one of Sterna.
+/// Records that Sterna did not create, and an outdated one that it did.
 const ZONE: &str = "@ 300 TXT \"site-verification=1\"\n@ 300 TXT \"v=spf1 mx -all\"\n@ 60 MX 30 old.example.\n\
     _dmarc 60 TXT \"v=DMARC1; p=reject\"\n_smtp._tls 60 CNAME reports.example.\n\
     _imap._tcp 60 SRV 0 0 0 .\n_pop3s._tcp 60 SRV 0 1 1995 mx\n* 60 TXT \"v=spf1 ~all\"\n";
@@ -151,7 +152,7 @@ fn publish_changes_only_own_records() {
     let (soa, servers) = (dig("", "SOA"), dig("", "NS"));
     fs::write(&key, "hmac-sha256:sterna:d3Jvbmc=").expect("written");
     assert!(publish(DOMAIN, &["--yes"]).failed().stderr.contains("refused an update"));
-    // As Notepad saves it.
+    // Convert the key file to CRLF, as Notepad saves it.
     let text = fs::read_to_string(knot.key()).expect("a key").replace('\n', "\r\n");
     fs::write(&key, format!("\u{feff}{text}")).expect("written");
     let diff = publish(DOMAIN, &["--dry-run"]).stdout;
@@ -260,7 +261,7 @@ fn doctor_connects_as_servers_and_programs_do() {
     };
     check(("", ""), all("ok", "valid certificate"));
     check(("\nauthority =", "\n# authority ="), all("problem", "invalid peer certificate"));
-    // STARTTLS is still offered: the check before must not count as a failed handshake.
+    // STARTTLS must still be offered: the previous check must not count as a failed handshake.
     let mut expected = all("ok", "");
     expected[1] = ("IMAP", submissions, "problem", "the greeting is");
     check((&format!("imaps_port = {imaps}"), &format!("imaps_port = {submissions}")), expected);
@@ -269,7 +270,7 @@ fn doctor_connects_as_servers_and_programs_do() {
 #[test]
 fn caa_of_parent_and_closed_port_are_problems() {
     let address = (Ipv4Addr::LOCALHOST, free_port()).into();
-    // Nothing listens at the port of mail hosts, or at that of the authority.
+    // Nothing listens at this port, which is used for both the mail hosts and the certificate authority.
     let closed = free_port();
     let settings = format!(
         "[doctor]\ndaily = false\noutbound_domain = \"other.test\"\n\

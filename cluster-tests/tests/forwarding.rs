@@ -1,4 +1,5 @@
-//! What the checks on arrival mean for mail that aliases, accounts, scripts and groups send on to another server.
+//! How the checks of incoming mail affect mail that aliases, accounts, scripts and groups forward to another
+//! server.
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
@@ -7,11 +8,11 @@ use sterna_cluster_tests::smtp_sink::Sink;
 
 use crate::support::mail;
 
-/// Fails DMARC here.
+/// A sender that fails DMARC here.
 const FORGED: &str = "x@bank.test";
-/// Passes DMARC by SPF alone, and asks to reject what fails.
+/// A sender that passes DMARC by SPF alone. Its DMARC policy is to reject mail that fails.
 const STRICT: &str = "x@strict.test";
-/// Has no records.
+/// A sender whose domain has no SPF or DMARC records.
 const PLAIN: &str = "x@plain.test";
 
 /// A server with these addresses, and the server of `far.test`:
@@ -19,7 +20,7 @@ const PLAIN: &str = "x@plain.test";
 /// - `ann` only forwards, by her settings
 /// - `bob` only forwards, by his script
 /// - `eve` has the script `redirect; keep`
-/// - the alias `away` only leads there.
+/// - the alias `away` leads only to `far.test`.
 struct Forwarder {
     server: TestServer,
     sink: Sink,
@@ -65,7 +66,7 @@ impl Forwarder {
         line.rsplit(' ').next().expect("a word").to_owned()
     }
 
-    /// Waits until all that is left in the queue is on hold, and returns its ids.
+    /// Waits until all remaining queue entries are on hold, and returns their ids.
     fn held(&self) -> Vec<String> {
         wait_for("the queue to come to rest", || {
             let listed = self.server.cli(&["queue", "list", "--json"]).stdout;
@@ -113,7 +114,8 @@ fn junk_is_never_forwarded() {
     assert_eq!(["ann", "bob", "eve"].map(|account| forwarder.counts(account)), [[0, 3], [0, 1], [0, 1]]);
     ids.iter().for_each(|id| forwarder.assert_traced(id, "not_forwarded"));
 
-    // Without a mailbox it waits for an administrator, also if its sender could get no report.
+    // Junk for an address without a mailbox is held for an administrator, even if it has no sender that could
+    // get a report.
     let id = forwarder.send(FORGED, "away", "250");
     forwarder.send("", "away", "250");
     forwarder.send(FORGED, "club", "250");

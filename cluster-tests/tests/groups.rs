@@ -100,7 +100,8 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     wait_for("the right to send", || send_as_team().starts_with("250").then_some(()));
     assert!(send(&server, ("x@else.test", &team), hello).starts_with("550"));
 
-    // Beside other recipients the message could not be refused as a whole.
+    // The group is deferred if the message has other recipients, because the message could then not be
+    // refused as a whole.
     let mut wire = mail::greet(&server);
     wire.ask("MAIL FROM:<x@else.test>", "250");
     wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");

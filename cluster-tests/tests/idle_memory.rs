@@ -1,4 +1,5 @@
-//! Resident memory that a waiting client costs the real binary, and that it is returned afterwards.
+//! Checks how much resident memory an idle client costs the real binary, and that the memory is freed
+//! afterwards.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -9,14 +10,14 @@ use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, addre
 
 use crate::support::mail;
 
-/// Connections of one kind: so many that the memory of the server's threads, which come and go, hardly
-/// matters.
+/// Connections of one kind. There are enough that the memory of the server's short-lived threads hardly
+/// affects the result.
 const CLIENTS: usize = 400;
 /// Source addresses for SMTP and POP3, which accept 100 connections from one source.
 const SOURCES: usize = 5;
 
-/// Octets per client without TLS and with TLS. The documented maximum is 12 KiB and 30 KiB; measured were 5
-/// and 13.
+/// Limit in octets per client, without TLS and with TLS. The documented maximums are 12 KiB and 30 KiB; the
+/// measured values were 5 KiB and 13 KiB.
 const PLAIN_OCTETS: usize = 8 << 10;
 const TLS_OCTETS: usize = 18 << 10;
 

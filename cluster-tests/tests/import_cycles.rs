@@ -115,7 +115,8 @@ fn used_paths(code: &str) -> Vec<UsedPath<'_>> {
     found
 }
 
-/// Returns the absolute path. One that leads to another package, as `std`, stays below the module itself.
+/// Returns the absolute path. A path into another package, such as `std`, is treated as if it were below
+/// `module`.
 fn absolute(names: &[&str], module: &[String]) -> ItemPath {
     let mut absolute = module.to_vec();
     for name in names {
@@ -136,7 +137,7 @@ fn longest_known<'a, T>(known: &'a BTreeMap<ItemPath, T>, path: &[String]) -> Op
 
 /// Follows re-exports to the path at which the item is defined.
 fn definition(mut item: ItemPath, exports: &BTreeMap<ItemPath, ItemPath>) -> ItemPath {
-    // Ten are more than there are; a module that re-exports itself would never end.
+    // No real chain of re-exports is ten long. The limit stops the loop if a module re-exports itself.
     for _ in 0..10 {
         let Some((length, origin)) = longest_known(exports, &item) else { break };
         item = [&origin[..], &item[length..]].concat();

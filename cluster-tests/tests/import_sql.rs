@@ -26,7 +26,7 @@ const SCHEMAS: [(&str, &[&str]); 4] = [
 fn start_database(folder: &Path) -> Background {
     let mut command = Command::new("/usr/sbin/mariadbd");
     command.args(["--no-defaults", "--skip-networking", "--skip-grant-tables", "--skip-innodb"]);
-    // It ignores `--user` unless root starts it.
+    // MariaDB ignores `--user` unless root starts it.
     command.args(["--default-storage-engine=MyISAM", "--user=root", "--datadir"]).arg(folder);
     let database = Background::start(command.arg("--socket").arg(folder.join("socket")), folder);
     wait_for("MariaDB", || database.log().contains("ready for connections").then_some(()));
@@ -107,7 +107,7 @@ fn four_sql_schemas_give_the_same_directory() {
         mail::command(&mut wire, &format!("LOGIN {ann} \"correct horse\""));
     }
 
-    // An account that has mail is not made to give its mail away.
+    // An imported alias must not turn an account that has mail into one that only forwards.
     mail::send_text(server.port(Service::Mx), "ann@ispmail.test", "kept", "Hello.").expect("accepted");
     let import = |text: &str| run_with(&mut server.command(&["alias", "import", "-"]), text.as_bytes());
     let refused = import("ann@ispmail.test far@elsewhere.test\n").failed();

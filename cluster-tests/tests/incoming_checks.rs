@@ -69,17 +69,17 @@ fn strict_policy_refuses_forged_mail() {
     let names = NameServer::start();
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
-    // The client is on a block list too, which has the test address of RFC 5782.
+    // The client is also on a block list, which contains the test address of RFC 5782.
     names.add_address("2.0.0.127.list.test", Ipv4Addr::new(127, 0, 0, 2));
     let list = "[[policy.dnsbl]]\nzone = \"list.test\"\nlisted = [\"127.0.0.2\"]\nscore = 4\n";
     let settings = "dmarc_fail = \"refuse\"\ngreylisting = \"suspicious\"\nunknown_recipients = 3\n";
     let server = server(&names, &format!("{settings}{list}"));
     let reply = send_from(Ipv4Addr::new(127, 0, 0, 2), &server, "bank.test", "");
     assert!(reply.starts_with("550 5.7.1 Message refused by policy (dmarc-fail)"), "{reply}");
-    // Without records nothing speaks against a domain.
+    // A domain without records fails no check.
     assert!(send(&server, "plain.test", "").starts_with("250"));
     message_in(&server, "INBOX");
-    // Not junk, but suspicious.
+    // This message is suspicious, but not junk.
     names.add_text("odd.test", "v=spf1 -all");
     let reply = send(&server, "odd.test", "");
     assert!(reply.starts_with("451 4.7.1 Greylisted"), "{reply}");
@@ -125,7 +125,7 @@ fn rules_of_domain_decide_in_order() {
     let server = server(&names, "");
     let rules = ["refuse attachment .exe", "accept sender partner.test", "junk header X-Bulk"];
     server.cli(&["domain", "set", DOMAIN, "--rule", rules[0], "--rule", rules[1], "--rule", rules[2]]);
-    // Other changes keep them.
+    // Changing another setting keeps the rules.
     server.cli(&["domain", "set", DOMAIN, "--junk-score", "6"]);
     assert!(server.cli(&["domain", "show", DOMAIN]).stdout.contains(&rules.join(", ")));
 
@@ -158,7 +158,7 @@ fn allow_list_and_rate_limit_are_reported() {
     assert!(message.contains("dmarc-fail=5.0") && message.contains("dnswl-good.test=-4.0"), "{message}");
 
     let mut wire = mail::greet_over(LineClient::connect_from(client, server.port(Service::Mx)));
-    // A new hour may begin meanwhile.
+    // The counter starts again if a new hour begins meanwhile, so allow extra attempts.
     let refusal = (0..5).find_map(|_| {
         wire.ask("MAIL FROM:<>", "250");
         wire.send_line(&format!("RCPT TO:<{}>", address("ann")));

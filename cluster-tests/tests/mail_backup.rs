@@ -58,7 +58,7 @@ fn utc(millis: i64) -> String {
     run(&mut date).succeeded().stdout.trim().to_owned()
 }
 
-/// Ends the load when it is dropped, also if the test fails: its thread would run forever.
+/// Ends the load when it is dropped, even if the test fails. Otherwise the load's thread would run forever.
 struct StopAtEnd<'a>(&'a AtomicBool);
 
 impl Drop for StopAtEnd<'_> {
@@ -111,7 +111,7 @@ fn backups_under_load_restore_each_moment() {
     }
     server.cli(&["account", "rename", &address("anna"), &address("ann")]);
 
-    // A deleted account returns as it was at each moment.
+    // A deleted account can be restored to its state at the time of each backup.
     for (at, expected) in [(times[0], &before), (times[1], &after)] {
         server.cli(&["account", "delete", &address("ann"), "--yes"]);
         let restored = json(&server, &["backup", "restore", "--account", &address("ann"), "--at", &utc(at)]);
@@ -130,7 +130,7 @@ fn backups_under_load_restore_each_moment() {
     json(&server, &["backup", "run"]);
     assert_eq!(json(&server, &["backup", "verify"])["problem_count"], 0);
 
-    // Everything returns on an empty machine, given the cluster key.
+    // With the cluster key, everything can be restored on an empty machine.
     let key = std::fs::read(server.data().join("cluster.key")).expect("a key");
     server.terminate();
     server.wait();
@@ -145,7 +145,7 @@ fn backups_under_load_restore_each_moment() {
     support::deliver(&server, "bob", "after the restore");
     wait_for("the new message", || (support::count(&server, "bob") == count + 1).then_some(()));
 
-    // A damaged object is named.
+    // Verification names a damaged object.
     let object = first_file(&s3.folder(BUCKET).join("segments"));
     let mut octets = std::fs::read(&object).expect("reads");
     octets[100] ^= 1;

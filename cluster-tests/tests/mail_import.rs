@@ -1,5 +1,5 @@
-//! Existing mail moves in from Dovecot and hMailServer, and is compared message by message. `STERNA_IMPORT_MESSAGES` sets the
-//! number of messages.
+//! Imports existing mail from Dovecot and hMailServer, and compares it message by message.
+//! `STERNA_IMPORT_MESSAGES` sets the number of messages.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -116,7 +116,7 @@ fn assert_counts(run: &Run, copied: usize, existed: usize) {
 
 #[test]
 fn dovecot_mail_moves_by_maildir_and_imap() {
-    // Dovecot starts as root only.
+    // Dovecot starts only as root.
     let Some(dovecot) = start_dovecot() else { return };
     let server = TestServer::start(&["file", "imap"]);
     let mail = Tree::of_dovecot(&dovecot);
@@ -128,7 +128,7 @@ fn dovecot_mail_moves_by_maildir_and_imap() {
     assert_counts(&import_by_imap(&server, &dovecot, "imap", proxy.port), count, 0);
     mail.assert_moved_to(&server, "imap");
 
-    // New mail arrives at the source: only that is copied, whatever the way.
+    // New mail arrives at the source. Only the new mail is copied, whether by IMAP or from the Maildir.
     run(of_dovecot(&dovecot, "add").args([".", "Subject: late"])).succeeded();
     assert_counts(&import_by_imap(&server, &dovecot, "imap", dovecot.port), 1, count);
     assert_counts(&import_by_imap(&server, &dovecot, "imap", dovecot.port), 0, count + 1);
@@ -145,7 +145,7 @@ fn killed_import_continues_without_duplicates() {
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
     let octets = 20_000 + 1_700 * mail.messages();
-    // After half of the mail the old server falls silent.
+    // After half of the mail the old server stops responding.
     let proxy = LimitedProxy::start(dovecot.port, octets, AtLimit::Stall);
     let password = server.data().join("password");
     std::fs::write(&password, dovecot::PASSWORD).expect("written");
@@ -169,7 +169,8 @@ fn killed_maildir_import_continues_without_duplicates() {
     let Some(dovecot) = start_dovecot() else { return };
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
-    // The import opens each folder twice: to count, then to copy. At this pipe it stalls the second time.
+    // The import opens each folder twice: to count, then to copy. A named pipe in place of this file stalls
+    // it the second time.
     let keywords = dovecot.maildir("old").join("dovecot-keywords");
     let text = std::fs::read(&keywords).expect("INBOX has keywords");
     std::fs::remove_file(&keywords).expect("our own file");
@@ -199,7 +200,7 @@ fn links_in_maildir_copy_no_foreign_file() {
         std::fs::create_dir_all(&path).expect("a writable folder");
         std::fs::write(path.join(name), format!("Subject: {name}\n\n")).expect("written");
     }
-    // Only root can give the Maildir another owner than the private file.
+    // The Maildir needs a different owner than the private file, which only root can arrange.
     if chown(&maildir, Some(5000), None).is_err() {
         return;
     }
@@ -220,7 +221,7 @@ fn import_logs_in_with_token() {
     run(of_dovecot(&dovecot, "add").args([".", "Subject: one"])).succeeded();
     let server = TestServer::start(&["ann"]);
     let file = server.data().join("oauth");
-    // This Dovecot compares a token with its password.
+    // This Dovecot accepts a token that equals the user's password.
     let import = |token: &str| {
         let utf16: Vec<u8> =
             format!("\u{feff}{token}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -248,8 +248,8 @@ fn wrong_migration_commands_are_rejected() {
     assert!(again.contains("was not retired by a migration"), "{again}");
 }
 
-/// A longer outage ends the run, and the next run continues. The storage's own tests cover that, with a
-/// shorter timeout.
+/// This covers only short faults. A longer outage ends the run, and the next run continues it; the tests in
+/// `storage` cover that case with a shorter timeout.
 #[test]
 fn migration_retries_failed_bucket_requests() {
     let s3 = S3Server::start(&[BUCKET]);

@@ -1,5 +1,5 @@
-//! Health checks: a node is ready only while commits work, and says why it is not. Metrics: they count what
-//! happened, and alerts and dashboard use only those that exist.
+//! Health checks: a node is ready only while commits work, and otherwise gives the reason. Metrics: they
+//! count what happened, and the alerts and the dashboard use only metrics that exist.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -153,7 +153,7 @@ fn metrics_count_mail_logins_and_commands() {
     for (name, labels, value) in expected {
         assert_eq!(metric(&page, name, labels), Some(value), "{name} {labels:?}\n{page}");
     }
-    // Those of the two deliveries may still be closing.
+    // The connections of the two deliveries may still be closing.
     wait_for("one open connection", || {
         (metric(&scrape(&server), "sterna_connections", &[("service", "mx")]) == Some(1.0)).then_some(())
     });

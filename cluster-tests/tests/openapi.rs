@@ -25,8 +25,9 @@ fn answers_match_openapi_document() {
     assert!(checked.stdout.contains("operations checked"), "{}", checked.stdout);
 }
 
-/// Schemathesis derives requests from the document that the server returns, valid and invalid ones, and compares the answers
-/// with it. Some requests name other servers: all of it runs on a host that reaches none.
+/// Schemathesis derives valid and invalid requests from the OpenAPI document that the server returns, and
+/// compares the answers with that document. Some requests name other servers, so the test runs on a host that
+/// cannot reach any.
 #[test]
 fn schemathesis_finds_nothing() {
     if !python_finds("schemathesis") {

@@ -154,7 +154,7 @@ fn redirected_messages_reach_their_new_recipients() {
     names.add_address("right.test", remote);
     let sink = Sink::accepting(remote, port);
     mail::submit(&server, "ann", &["x@wrong.test", "y@wrong.test"], "Subject: redirected\r\n\r\nHello.\r\n");
-    // An entry that is being delivered is skipped.
+    // The command skips an entry that is being delivered, so it may have to be repeated.
     let redirect = |options: &[&str]| {
         wait_for("a redirected message", || {
             let said = server.cli(&[&["queue", "redirect"], options].concat()).stdout;

@@ -51,7 +51,7 @@ fn haproxy_passes_client_addresses_to_limits_and_log() {
         log.lines().any(|line| line.contains("IMAP login") && line.contains("peer=127.0.0.7:")).then_some(())
     });
 
-    // Two connections for each client, not for the balancer.
+    // The limit of two connections applies to each client, not to the balancer.
     let greeting = |source: u8| {
         let mut wire = LineClient::connect_from(Ipv4Addr::new(127, 0, 0, source), balancer.port(1));
         (wire.expect("* "), wire)
@@ -101,7 +101,7 @@ fn balancers_without_header_are_reported() {
             && one.contains("balancer=127.0.0.50:") && one.contains("nothing came for 5s")),
         "{warnings:#?}"
     );
-    // Others need no header.
+    // Clients from other addresses need no header.
     mail::deliver(&server, "ann", "directly");
 }
 

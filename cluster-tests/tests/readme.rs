@@ -1,4 +1,4 @@
-//! The commands of the README lead from nothing to a domain for which `sterna doctor` finds no problem.
+//! The commands of the README set up a new server and a domain for which `sterna doctor` finds no problem.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -16,7 +16,7 @@ use sterna_cluster_tests::virtual_network::Router;
 const README: &str = include_str!("../../README.md");
 const EXAMPLE: &str = include_str!("../../node/sterna.example.toml");
 
-/// From a network for tests of devices (RFC 2544).
+/// An address from the range that is reserved for benchmarks (RFC 2544).
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 7, 1);
 
 /// Returns the commands of the section "Run it".
@@ -55,11 +55,11 @@ fn commands_of_readme_lead_to_green_doctor() {
         let server = Background::start(&mut shell(serve, folder), folder);
         wait_for("the server", || server.log().contains("ready").then_some(()));
         typed(domain).succeeded();
-        // Without a terminal nobody can be asked for a password.
+        // Without a terminal the command cannot prompt for a password.
         typed(&format!("{account} --generate")).succeeded();
         let published = typed(dns).succeeded().stdout;
 
-        // What the provider of the machine publishes.
+        // The DNS records that the machine's hosting provider would publish.
         let host =
             format!("mail.example.org. 60 A {ADDRESS}\n1.7.18.198.in-addr.arpa. 60 PTR mail.example.org.\n");
         let publish = |records: &str| Knot::start_at((Ipv4Addr::LOCALHOST, 53).into(), ".", records);

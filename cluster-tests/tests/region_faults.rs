@@ -49,7 +49,7 @@ fn full_backup_node_hands_over_held_mail() {
     assert!(accepted > 100, "more than are handed over at once: {accepted}");
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, mx)).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
-    // Nothing frees the disk but the hand-over.
+    // The disk stays full, so the hand-over must work without free space.
     primary.run();
     let count = accepted + 1;
     wait_for("all mail", || (mail::count(&primary, "ann") >= count).then_some(()));
@@ -62,7 +62,8 @@ fn full_backup_node_hands_over_held_mail() {
 /// Promotes a copy of a standby's data on a disk that loses its power meanwhile.
 struct Promotion<'a> {
     disk: &'a Disk,
-    /// Where the data of the stopped standby and the folders of both regions' bodies are kept, and where they are used.
+    /// Three folders: the data of the stopped standby, and the bodies of each region. Each pair is the path
+    /// of the saved original and the path at which a copy of it is used.
     originals: [(PathBuf, PathBuf); 3],
     node: TestServer,
 }
@@ -82,7 +83,7 @@ impl Promotion<'_> {
 
     fn restore(&self) {
         self.disk.format();
-        // Not in this process, which has to serve the disk.
+        // Copy in a child process, because this process has to serve the disk's FUSE requests.
         for (original, place) in &self.originals {
             run(Command::new("rm").arg("-rf").arg(place)).succeeded();
             run(Command::new("cp").arg("-a").args([original, place])).succeeded();

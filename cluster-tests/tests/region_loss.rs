@@ -23,9 +23,9 @@ use crate::support::mail::{self, send_text};
 
 /// Pause between two messages.
 const PACE: Duration = Duration::from_millis(50);
-/// Each message of this number is too long to be stored with the metadata.
+/// One in this many messages is too long to be stored with the metadata.
 const LONG_EVERY: usize = 20;
-/// Most that may be lost, and longest time without service.
+/// Longest period of mail that may be lost (RPO), and longest time without service (RTO).
 const RPO: Duration = Duration::from_secs(10);
 const RTO: Duration = Duration::from_secs(60);
 
@@ -79,7 +79,8 @@ fn is_readable(wire: &mut LineClient, uid: u32) -> bool {
     lines.len() > 2 && lines.last().is_some_and(|line| line.starts_with("t OK"))
 }
 
-/// Returns how old the standby's copies are, as it states it. `None` until they were complete once.
+/// Returns how old the standby's copies are, as the standby reports it. Returns `None` until they have been
+/// complete for the first time.
 pub(crate) fn stated_lag(standby: &TestServer) -> Option<Duration> {
     let status = status(standby);
     let age = |value: &Value| value.as_u64().map(Duration::from_secs);
@@ -91,7 +92,8 @@ pub(crate) fn stated_lag(standby: &TestServer) -> Option<Duration> {
 fn drill(standby: &TestServer, primary: &TestServer) -> u64 {
     let authority = primary.authority().to_str().expect("a path");
     let arguments = ["region", "drill", "--json", "--authority", authority];
-    // Both names lead to the primary region. Its certificate is valid for one of them.
+    // Both host names resolve to the primary region, whose certificate is valid for only one of them. So the
+    // drill reports one problem.
     let report = run(&mut standby.command(&arguments)).failed().stdout;
     let report: Value = serde_json::from_str(&report).expect("JSON");
     let findings = report["findings"].as_array().expect("a list");
@@ -108,7 +110,7 @@ fn destroyed_region_loses_no_mail_older_than_lag() {
     let network = Network::default();
     let mut options = in_region("south", &south);
     options.server = format!("public_names = [{HOST_NAME:?}]\n");
-    // Bodies leave the metadata while the load runs.
+    // Bodies are packed into the bucket while the load runs.
     options.settings += "segment_age_seconds = 1\n";
     let mut primary = node_behind(&options, |port| network.add_proxy(0, port));
     found(&mut primary);

@@ -33,7 +33,7 @@ fn mail_of_former_primary_region_is_merged_once() {
     let mut primary = node_behind(&options, |port| network.add_proxy(0, port));
     found(&mut primary);
     options.cluster = "region = \"north\"\nstandby = true\n".into();
-    // A real bucket where one can be had.
+    // Use a real S3 service if Garage is installed.
     let garage = Garage::is_installed().then(|| Garage::start("north"));
     let own = garage.as_ref().map(|garage| garage.bodies("north"));
     let own = own.unwrap_or_else(|| format!("{{ folder = {:?} }}", north.path()));

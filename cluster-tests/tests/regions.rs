@@ -44,7 +44,8 @@ pub(crate) fn status(node: &TestServer) -> Value {
     serde_json::from_str(&node.cli(&["region", "status", "--json"]).stdout).expect("JSON")
 }
 
-/// Returns how many messages a backup node holds, by its monitoring port: that is open without the primary region.
+/// Returns how many messages a backup node holds. Asks the monitoring port, which is open even without the
+/// primary region.
 pub(crate) fn held(backup: &TestServer) -> Option<u64> {
     let (_, page) = backup.get(Service::Monitoring, "/metrics")?;
     let line = page.lines().find_map(|line| line.strip_prefix("sterna_held_messages "))?;
@@ -59,8 +60,8 @@ fn send(port: u16, recipient: &str, subject: &str) -> Result<String, String> {
 /// Index of the backup node in the network; the primary ones are 0 to 2.
 const BACKUP: usize = 3;
 
-/// Delays data between the backup node and the others, as `STERNA_REGION_DELAY_MS` says. To be called after each start of
-/// a node.
+/// Delays data between the backup node and the others by `STERNA_REGION_DELAY_MS`. Call it after each start
+/// of a node.
 fn delay_link(network: &Network, cluster: &TestCluster, backup: &TestServer) {
     let nodes = cluster.nodes.iter().chain([backup]).enumerate();
     nodes.for_each(|(place, node)| network.set_process(place, node.pid()));
@@ -81,7 +82,7 @@ fn mail_arrives_once_after_loss_of_primary_region() {
     join(&mut backup, &cluster.nodes[0]);
     delay_link(&network, &cluster, &backup);
     let mx = |node: &TestServer| node.port(Service::Mx);
-    // Postfix starts as root only.
+    // Postfix starts only as root.
     let Some(sender) = RelayHost::start_sender(mx(&cluster.nodes[0]), mx(&backup)) else { return };
     let load = Load::start(sender.plain_port);
     load.wait_for_more(20);
@@ -164,7 +165,7 @@ fn both_regions_judge_spam_alike() {
         Options { name_server: Some(names.address()), settings, ..usual }
     });
     primary.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: urgent"]);
-    // Junk stays, although the account only forwards.
+    // Junk stays in the account, although the account is set to forward without a copy.
     primary.cli(&["account", "set", &address("ann"), "--forward", "ann@far.test", "--no-copy"]);
     send_forged(&primary);
     send_forged(&backup);
@@ -274,7 +275,7 @@ fn standby_takes_over_after_loss_of_primary_region() {
     });
 
     primary.kill();
-    // As long as it has not noticed the loss, it refuses temporarily.
+    // The standby refuses mail temporarily until it has noticed the loss of the primary region.
     wait_for("the standby", || send(standby.port(Service::Mx), &address("ann"), "held").ok());
     wait_for("held mail", || held(&standby).filter(|held| *held == 1));
     standby.terminate();

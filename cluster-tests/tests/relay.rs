@@ -20,7 +20,7 @@ fn route(domain: &str, host: &str, port: u16, more: &str) -> String {
 fn mail_leaves_through_relay_or_waits() {
     let (sink_port, names) = (free_port(), NameServer::start());
     let sink = Sink::accepting(std::net::Ipv4Addr::LOCALHOST, sink_port);
-    // Postfix starts as root only.
+    // Postfix starts only as root.
     let Some(relay) = RelayHost::start(sink_port) else { return };
     for name in [RELAY_NAME, "other.test"] {
         names.add_address(name, std::net::Ipv4Addr::LOCALHOST);

@@ -1,4 +1,5 @@
-//! A domain with its mailboxes on another server, here Postfix: mail waits for it, and nothing returns to the sender.
+//! A domain with its mailboxes on another server, here Postfix. Mail waits in the queue for that server, and
+//! no report goes to the sender.
 
 use std::net::Ipv4Addr;
 
@@ -53,7 +54,7 @@ fn relay_domain_waits_for_its_server() {
         (waiting.len() == 2 && waiting.iter().all(is_tried)).then_some(())
     });
 
-    // Postfix starts as root only. It passes the mail on to the sink.
+    // Postfix starts only as root. It passes the mail on to the sink.
     let Some(postfix) = RelayHost::start_sender(sink_port, sink_port) else { return };
     let target = format!("127.0.0.1:{}", postfix.starttls_port);
     server.cli(&["domain", "set", "relay.test", "--relay-to", &target]);

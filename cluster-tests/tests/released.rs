@@ -1,5 +1,5 @@
-//! Data folders that released versions wrote open, and clients see the same (invariant I8 in
-//! `docs/architecture.md`).
+//! The server opens data folders that released versions wrote, and clients see the same content as before
+//! (invariant I8 in `docs/architecture.md`).
 
 use std::fs;
 use std::path::{Path, PathBuf};

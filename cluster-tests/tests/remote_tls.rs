@@ -1,5 +1,5 @@
-//! Delivery to Postfix and Exim with a valid, an expired, a wrong and no certificate: it matters only where MTA-STS, DANE or
-//! the sender (REQUIRETLS) require TLS.
+//! Delivery to Postfix and Exim with a valid, an expired, a wrong and no certificate. The certificate matters
+//! only if MTA-STS, DANE or the sender (REQUIRETLS) requires TLS.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -132,7 +132,7 @@ fn certificates_of_remote_hosts_count_where_policies_require_them() {
         .filter(|(result, _, expected)| !result.contains(expected))
         .collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
-    // Without a policy all mail arrives, otherwise only that to hosts with a valid certificate.
+    // Without a policy all mail arrives. With a policy only mail to hosts with a valid certificate arrives.
     assert_eq!(sink.wait_for(12).len(), 12);
 }
 

@@ -19,7 +19,7 @@ const USERS: [(&str, &str, &str); 7] = [
 fn start(database: &SqlServer) -> TestServer {
     let password = database.authority().with_file_name("password");
     std::fs::write(&password, READER_PASSWORD).expect("a writable folder");
-    // The certificate of the first one lacks its name.
+    // The certificate is not valid for the first of these two host names.
     let servers = [database.url("127.0.0.1"), database.url("localhost")];
     let settings = format!(
         "[login]\nhash_memory_kib = 8192\nhash_passes = 1\n[[login.sql]]\nservers = {servers:?}\nauthority = {:?}\n\

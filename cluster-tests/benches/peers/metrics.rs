@@ -153,7 +153,7 @@ impl Figure {
         self.unit.ends_with("/s") || self.unit == "times"
     }
 
-    /// What is to be reached, in words.
+    /// Returns the target as text.
     pub(crate) fn goal_text(&self) -> String {
         match self.goal {
             Goal::TimesPeer(times) => format!("≥ {times}×"),

@@ -51,7 +51,7 @@ pub(crate) struct Sizes {
     pub(crate) big: usize,
     /// Users that each server has.
     pub(crate) users: usize,
-    /// Users that receive mail in turn where deliveries are measured.
+    /// Users that receive mail in turn in the delivery measurements.
     pub(crate) spread: usize,
     /// Connections in IDLE whose memory is measured.
     pub(crate) idle: usize,

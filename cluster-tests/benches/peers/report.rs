@@ -38,7 +38,7 @@ fn numbers(spread: &Spread) -> String {
     format!("{} / {} / {}", number(spread.least), number(spread.median), number(spread.most))
 }
 
-/// Formats a value with two decimals, from 10 with one, and from 100 with none.
+/// Formats a value with two decimals below 10, with one below 100, and otherwise with none.
 fn number(value: f64) -> String {
     match value.abs() {
         100.0.. => format!("{value:.0}"),

@@ -36,7 +36,7 @@ struct Waiting {
     done: Box<dyn FnOnce(Committed) + Send>,
 }
 
-/// Waits until the key has another value.
+/// A watch, which fires when the key's value changes.
 pub(crate) struct Watch {
     pub(crate) key: Vec<u8>,
     pub(crate) value: Option<Vec<u8>>,
@@ -95,7 +95,7 @@ impl Cluster {
         self.look_through_watches();
     }
 
-    /// Registers watches. Those whose key has changed already fire at once.
+    /// Registers watches. A watch fires at once if its key has already changed.
     pub(crate) fn watch(&self, watches: impl IntoIterator<Item = Watch>) {
         self.watches.lock().extend(watches);
         self.look_through_watches();

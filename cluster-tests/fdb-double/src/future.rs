@@ -55,7 +55,7 @@ impl Future {
         self.result.get()
     }
 
-    /// Sets the result, unless there is one, and calls the callback. The caller must hold no locks.
+    /// Sets the result, unless one is already set, and calls the callback. The caller must hold no locks.
     pub(crate) fn complete(&self, result: Result<Output, Code>) {
         let callback = {
             let mut callback = self.callback.lock();

@@ -67,7 +67,7 @@ impl Overlay {
         self.keys.get(key).map_or_else(|| !self.is_cleared(key), |own| !own.covers)
     }
 
-    /// Returns the key's value after the own writes, given the stored value.
+    /// Returns the key's value after the transaction's own writes, given the stored value.
     pub(crate) fn value(&self, key: &[u8], beneath: Option<&[u8]>) -> Result<Option<Vec<u8>>, Code> {
         if self.unreadable.iter().any(|range| contains(range, key)) {
             return Err(errors::ACCESSED_UNREADABLE);

@@ -117,8 +117,8 @@ impl View<'_> {
         Ok(found)
     }
 
-    /// Returns the first pairs of the range, and whether a limit was reached. In that case there may still be
-    /// no further pair.
+    /// Returns the first pairs of the range, and whether a limit was reached. A reached limit does not imply
+    /// that more pairs follow.
     pub(crate) fn range(
         &self,
         range: (&[u8], &[u8]),

@@ -1,7 +1,8 @@
-//! IMAP: the same octets in any pieces give the same commands or the same errors, no command exceeds its
+//! IMAP: the input gives the same commands or the same errors however it is split, no command exceeds its
 //! length limit, and a client can parse what is written back (ENVELOPE, BODYSTRUCTURE, names, dates).
 //!
-//! Input: two octets of settings (what is tested, cut), then what the client sends, a message, or a name.
+//! Input: two octets of settings (what to test, and how to split the input), then a client's octets, a
+//! message, or a name.
 
 #![no_main]
 

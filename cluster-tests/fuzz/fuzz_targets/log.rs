@@ -76,7 +76,7 @@ struct Story {
     entries: Vec<Entry>,
     term: u64,
     purged: u64,
-    /// Entries that were being appended when the log ended. Any number of the first ones may exist.
+    /// Entries that were being appended when the log stopped. Any prefix of them may have been stored.
     perhaps: Vec<Entry>,
 }
 
@@ -145,7 +145,7 @@ impl Story {
                 let entries = self.new_entries(&entries);
                 self.disk.cut_next_write(Some(usize::from(at)));
                 match self.append(entries.clone()) {
-                    // The write was shorter than that, or the fault hit a mark.
+                    // The write was shorter than `at` octets, or the fault hit a sync marker.
                     Ok(()) => self.entries.extend(entries),
                     Err(Error::DiskFull(_) | Error::Unavailable(_)) => {}
                     Err(error) => panic!("an append failed: {error}"),
@@ -281,7 +281,8 @@ fn entry(index: u64, term: u64, length: usize) -> Entry {
     Entry { index, term, payload: payload.into() }
 }
 
-/// Whether a record begins with zeros up to the end of a sector. Damage after it can then be a torn write.
+/// Whether a record begins with zeros up to the end of a sector. If so, damage after that sector can look
+/// like a torn write.
 fn begins_with_unwritten_sector(file: &[u8], begin: usize) -> bool {
     let sector = begin.next_multiple_of(512).min(file.len());
     sector > begin && file[begin..sector].iter().all(|octet| *octet == 0)
@@ -311,8 +312,8 @@ fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
             octets.iter_mut().skip(at).take(usize::from(*count)).for_each(|octet| *octet = 0);
         }
         Damage::Cut { at, .. } => octets.truncate(usize::from(*at)),
-        // The file is emptied, not deleted: deleting files is what `purge` does, and a missing one is noticed
-        // by its neighbours.
+        // The file is emptied, not deleted. `purge` deletes files in normal operation, and the log detects a
+        // missing file from the files next to it.
         Damage::Remove { .. } => octets.clear(),
     }
     let same = before.iter().zip(octets.iter()).take_while(|(one, other)| one == other).count();

@@ -1,7 +1,8 @@
-//! Messages: structure, sections, summary, decoding, search, reports, and the changes of a submission server and of milters. The
-//! results are the same in whatever pieces a body is read.
+//! Messages: structure, sections, summary, decoding, search, reports, and the changes that a submission
+//! server and milters make. The results do not depend on how a body is split when it is read.
 //!
-//! Input: two octets of settings (cut, position of the search text), then the message.
+//! Input: two octets of settings (how to split the body, and the position of the search text), then the
+//! message.
 
 #![no_main]
 
@@ -82,7 +83,7 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
     let _ = (received::received_count(section), authors::authors(section));
 }
 
-/// Checks that every section that can be named is within the message, where the parts say.
+/// Checks that every section that can be named is within the message, at the position that its part states.
 fn sections(message: &[u8], structure: &Structure<'_>) {
     let length = message.len() as u64;
     let within = |section: &Section| {
@@ -125,7 +126,7 @@ fn body<'m>(part: &Part<'_>, message: &'m [u8]) -> &'m [u8] {
 fn decoded(part: &Part<'_>, message: &[u8], seed: u8) {
     let octets = body(part, message);
     let Some(whole) = decode_part(&part.encoding, octets) else { return };
-    // A soft line break that turns out to be none does not make the output longer than the input.
+    // Decoding never makes the text longer, even if an apparent soft line break turns out to be invalid.
     assert!(whole.len() <= octets.len());
     let in_pieces = |mut decoder: Decoder, cut: Cut| {
         let mut out = Vec::new();
@@ -144,8 +145,8 @@ fn decoded(part: &Part<'_>, message: &[u8], seed: u8) {
     }
 }
 
-/// Checks that a part has the same searchable text in whatever pieces it is read, and that a text from the
-/// message is found in it.
+/// Checks that the searchable text of a part does not depend on how the part is split, and that a search
+/// finds a text taken from the message.
 fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
     for region in regions(structure).into_iter().take(8) {
         let octets = &message[region.range.start as usize..region.range.end as usize];
@@ -197,7 +198,7 @@ fn converted(message: &[u8]) {
     assert!(converted[..header::length(&converted)].is_ascii());
 }
 
-/// Checks a delivery report about the message that contains text from it: it always has three parts.
+/// Checks that a delivery report that quotes text from the message always has three parts.
 fn reported(message: &[u8]) {
     let section = &message[..header::length(message)];
     let words = String::from_utf8_lossy(&message[message.len() / 2..]);

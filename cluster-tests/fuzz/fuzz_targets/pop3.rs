@@ -1,8 +1,9 @@
-//! POP3: the same octets in any pieces give the same dialogue. Each command gets one reply, messages are
+//! POP3: the dialogue does not depend on how the input is split. Each command gets one reply, messages are
 //! returned as they are stored, QUIT removes exactly what was deleted, and a client that makes too many
 //! errors is disconnected.
 //!
-//! Input: two octets of settings (connection and logins, cut), then what the client sends.
+//! Input: two octets of settings (connection and logins, and how to split the input), then what the client
+//! sends.
 
 #![no_main]
 

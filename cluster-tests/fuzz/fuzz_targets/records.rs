@@ -1,5 +1,5 @@
-//! All stored formats: any octets give an error or a value, a value is the same after encoding and decoding,
-//! and decoding takes no more memory than its input justifies.
+//! All stored formats: any input decodes to a value or an error, a value is the same after encoding and
+//! decoding, and the memory that decoding takes is proportional to the input.
 //!
 //! Input: one octet that selects the decoder, then its input.
 
@@ -14,7 +14,7 @@ use sterna_storage::Result;
 use sterna_storage::fuzzing::{self, Check};
 use sterna_storage::kv::record::Record;
 
-/// Decoders above the storage layer. Those of the storage follow.
+/// Decoders above the storage layer. The decoders of the storage layer are numbered after them.
 const ABOVE: [Check; 2] = [envelope, summary];
 
 fuzz_target!(|input: &[u8]| {
@@ -22,8 +22,8 @@ fuzz_target!(|input: &[u8]| {
     let octets = Bytes::copy_from_slice(octets);
     let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
-    // The largest decoded values take some hundred octets for one on the disk; a frame has the length that it
-    // states.
+    // The largest decoded values take a few hundred octets of memory per stored octet. The constant term is
+    // for a frame, which takes as much memory as its stated length.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
 });

@@ -27,7 +27,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// Sessions before the store is replaced: it keeps everything that was ever written.
+/// Number of sessions after which the store is replaced, because it keeps everything that was ever written.
 const SESSIONS: u32 = 500;
 
 /// Messages in every INBOX.
@@ -132,7 +132,7 @@ impl Node {
         account
     }
 
-    /// Returns everything that the server sends to a client that sends only this.
+    /// Returns everything that the server sends to a client that sends only `wire`.
     async fn session(&self, number: u32, settings: u8, wire: &[u8]) -> Vec<u8> {
         let account = self.account(number).await;
         let mut all = Vec::new();

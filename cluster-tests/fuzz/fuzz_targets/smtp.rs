@@ -1,7 +1,7 @@
-//! SMTP as server and as client: the same octets in any pieces give the same dialogue, only CRLF.CRLF ends a
-//! message, and neither side exceeds its limits.
+//! SMTP as server and as client: the dialogue does not depend on how the input is split, only CRLF.CRLF ends
+//! a message, and neither side exceeds its limits.
 //!
-//! Input: three octets of settings (role, policy, cut), then what the peer sends.
+//! Input: three octets of settings (role, policy, and how to split the input), then what the peer sends.
 
 #![no_main]
 
@@ -129,9 +129,10 @@ impl Dialogue {
             let said = self.heard();
             let mut text = None;
             if octets && (said || matches!(step, Step::AcceptMessage(_))) {
-                // With single octets, the reply to a text is sent exactly at its end.
+                // When the input arrives octet by octet, the reply to a message text is sent exactly at its
+                // end.
                 text = self.text.take().map(|begin| &wire[begin..self.consumed()]);
-                // A text far beyond the limit ends with the connection.
+                // If a text is far beyond the limit, the server closes the connection before its end.
                 if let (Some(text), false) = (text, matches!(step, Step::Close)) {
                     assert_eq!(end_of_text(text), Some(text.len()), "the message has another length");
                 }
@@ -173,8 +174,8 @@ impl Dialogue {
         }
     }
 
-    /// Memory is refused to a message at its start, or not at all: when more is requested depends on the
-    /// pieces.
+    /// Answers a request for memory. Only the first request of a message may be refused, because the timing
+    /// of later requests depends on how the input is split.
     fn memory(&mut self, octets: usize) {
         let limit = message_octets(self.policy);
         assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "{octets} octets asked for");
@@ -212,7 +213,7 @@ impl Dialogue {
     }
 
     /// Checks that a message has valid line endings, contains no NUL and is within the limit. If it was sent
-    /// by DATA, it must be exactly its text without transparency.
+    /// by DATA, it must equal the sent text without dot-stuffing.
     fn check_message(&self, message: &[u8], text: Option<&[u8]>) {
         assert!(message.len() <= message_octets(self.policy));
         assert!(!message.contains(&0));
@@ -246,8 +247,8 @@ impl Dialogue {
     }
 }
 
-/// Returns where a text ends, including its final dot: at the first CRLF.CRLF, where the CRLF of DATA counts
-/// as the first.
+/// Returns where a text ends, including its final dot: at the first CRLF.CRLF. The CRLF that ends the DATA
+/// command may be the start of that sequence.
 fn end_of_text(text: &[u8]) -> Option<usize> {
     if text.starts_with(b".\r\n") {
         return Some(3);

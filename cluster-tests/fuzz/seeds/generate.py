@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Writes what fuzzing starts from: generate.py FOLDER. The dialogues are the clients' lines of the transcripts that
-the packages are tested with, behind the octets of settings that the targets read first; messages are those beside
-this file; the rest is noise of a fixed seed."""
+"""Writes the initial inputs for fuzzing: generate.py FOLDER. Dialogues are the client lines of the packages' test
+transcripts, prefixed with the octets of settings that the targets read first. Messages come from the files beside this
+script. All other inputs are random data from a fixed seed."""
 
 import random
 import re
@@ -27,7 +27,7 @@ PROXY_HEADERS = (
 
 
 def client_lines(transcript):
-    """What the client of a transcript sends; `C+` and `c` are lines with escapes and without an end of their own."""
+    """Returns what the client of a transcript sends. Lines marked `C+` or `c` get no CRLF appended."""
     wire = b""
     for line in transcript.read_text().splitlines():
         found = re.match(r"([Cc])(\+?): ?(.*)$", line)
@@ -54,7 +54,8 @@ class Seeds:
 def dialogues(seeds):
     for path in sorted(HOUSE.glob("gateway/tests/transcripts/smtp/*.txt")):
         for role in range(3):
-            # Under TLS from the start, where AUTH is; and without, where the policy says no at times.
+            # One seed has TLS from the start, so that AUTH is available. The other has no TLS, and a policy that
+            # sometimes rejects.
             seeds.add("smtp", (role, 0x0F, 3), client_lines(path))
             seeds.add("smtp", (role, 0xA6, 9), client_lines(path))
     for header in PROXY_HEADERS:

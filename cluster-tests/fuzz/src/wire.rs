@@ -26,7 +26,7 @@ impl Cut {
                 Self::Whole => rest.len(),
                 Self::Octets => 1,
                 Self::Pieces(_) => {
-                    // A Lehmer generator: its values only need to differ.
+                    // A Lehmer generator is enough, because the values only need to vary.
                     state = state.wrapping_mul(48_271) % 0x7fff_ffff;
                     let bound = if state & 0x700 == 0 { 5_000 } else { 17 };
                     1 + (state >> 12) as usize % bound

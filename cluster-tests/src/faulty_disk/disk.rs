@@ -42,8 +42,8 @@ impl Disk {
         self.state.lock().format();
     }
 
-    /// Starts a program with planned faults. At a power cut it is killed before it gets the result of the
-    /// action.
+    /// Starts a program with planned faults. At a power cut the program is killed before it gets the result
+    /// of its current disk action.
     pub fn start(
         &self,
         plan: DiskFaults,
@@ -61,8 +61,8 @@ impl Disk {
         self.state.lock().volume_mut().capacity = octets;
     }
 
-    /// Answers no write and no sync until the result is dropped. Reads continue. A program that waits for an
-    /// answer cannot be killed meanwhile.
+    /// Blocks all writes and syncs until the returned guard is dropped. Reads continue. A program that waits
+    /// for a blocked request cannot be killed meanwhile.
     pub fn freeze(&self) -> Frozen<'_> {
         self.state.lock().held = Some(Vec::new());
         Frozen(self)

@@ -55,9 +55,9 @@ pub enum Failure {
 /// A planned fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// Actions that count for it.
+    /// Kinds of actions that are counted for `at`.
     pub actions: BTreeSet<Action>,
-    /// The first counted action that fails, from 1.
+    /// Position of the first failing action among the counted ones, starting at 1.
     pub at: u64,
     /// Number of consecutive failures.
     pub times: u64,

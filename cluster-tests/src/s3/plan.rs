@@ -34,7 +34,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// All faults that requests survive. The delay is 100 ms.
+    /// All faults that the client overcomes by retrying. The delay is 100 ms.
     pub const ALL: [Self; 7] = [
         Self::SlowDown,
         Self::InternalError,

@@ -1,5 +1,5 @@
-//! The objects: `s3s-fs` on a folder, with what it lacks: atomic create-only writes, different errors for a
-//! missing bucket and a missing object, and a list of open uploads.
+//! Stores the objects with `s3s-fs` in a folder, and adds what that crate lacks: atomic create-only writes,
+//! different errors for a missing bucket and a missing object, and a list of open uploads.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! A host: a network namespace of the kernel. What is started inside has its own ports, and reaches nothing but the
+//! A host, which is a network namespace. Programs started in it have their own ports, and can reach only the
 //! other hosts.
 
 use std::fs::File;
@@ -35,7 +35,7 @@ impl Host {
         let mut ready = [0; 6];
         let is_ready = holder.stdout.take().expect("a pipe").read_exact(&mut ready);
         let namespace = is_ready.and_then(|()| File::open(format!("/proc/{}/ns/net", holder.id())));
-        // From now on the open file keeps the namespace.
+        // From now on the open file keeps the namespace alive, so the holder process may exit.
         drop(holder.stdin.take());
         let output = holder.wait_with_output()?;
         let namespace = namespace

@@ -1,5 +1,6 @@
-//! The router between the hosts: reads the packets of each host's tun device, and writes them to that of their
-//! destination, later or never. Many kernels lack the module `netem`, which would do the same.
+//! The router between the hosts. It reads packets from each host's tun device and writes them to the
+//! destination's device, and can delay or drop them. The kernel module `netem` would do the same, but many
+//! kernels lack it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +17,7 @@ use tun_rs::AsyncDevice;
 
 use super::host::{Host, MTU};
 
-/// State of the way from one host to another. By default packets arrive at once.
+/// State of the link from one host to another. By default packets arrive at once.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Link {
     /// Time that each packet takes.
@@ -81,7 +82,7 @@ impl Router {
         &self.hosts
     }
 
-    /// Sets the state of all ways from the hosts `from` to the hosts `to`, in this direction only.
+    /// Sets the state of all links from the hosts `from` to the hosts `to`, in this direction only.
     pub fn set(&self, from: &[Host], to: &[Host], link: Link) {
         let index = |host: &Host| self.hosts.iter().position(|one| one.address() == host.address());
         let mut links = self.links.lock();

@@ -13,7 +13,7 @@ use crate::support::mail;
 /// Start of a TLS record that announces a ClientHello of 512 octets, with the first few of them.
 const HALF_A_HELLO: &[u8] = &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
 
-/// Each octet arrives long before an idle timeout would expire.
+/// The clients send each octet long before an idle timeout would expire.
 #[test]
 fn slow_logins_and_half_open_handshakes_time_out() {
     let settings = "[limits]\ncommand_timeout_seconds = 15\nlogin_timeout_seconds = 15\n";

@@ -13,7 +13,7 @@ fn connection_flood_leaves_descriptors_for_stores() {
     let server = TestServer::start_with(&["ann"], &options);
     let process = Process(server.pid());
     assert!(server.log().contains("the limit of open files allows fewer connections"), "the log warns");
-    // Half of the 600 are left for connections, and some connections exist before the flood.
+    // Half of the 600 descriptors are available for connections. Two connections are opened before the flood.
     let mut early = mail::greet(&server);
     let mut reader = mail::log_in(&server, "ann");
     let mut crowd = ManyConnections::default();
@@ -21,7 +21,7 @@ fn connection_flood_leaves_descriptors_for_stores() {
     crowd.join(server.port(Service::Mx), (500, 0..10), true, &[]);
     let served = crowd.greeted_with("* OK") + crowd.greeted_with("220");
     let refused = crowd.greeted_with("* BYE [UNAVAILABLE]") + crowd.greeted_with("421 4.3.2");
-    // Later connections replace idle ones of busier sources.
+    // More connections than the limit may be greeted, because later ones evict idle ones of busier sources.
     assert!(served >= 298 && served + refused == 1000, "{served} served, {refused} refused");
     assert!(process.descriptors() < 600);
     // The soft limit of 200 is exceeded, and mail is still accepted and read.

@@ -11,8 +11,8 @@ use sterna_cluster_tests::server::{PASSWORD, Service, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 
-/// Attempts per thread. Most of them meet a lock or are known to be wrong, as after a few minutes of any such
-/// attack.
+/// Attempts per thread. Most of them hit a lockout or use a password that is known to be wrong, as happens
+/// after a few minutes of any such attack.
 const TRIES_OF_A_THREAD: usize = 2_500;
 const THREADS: usize = 8;
 /// Accounts that log in meanwhile.
@@ -20,7 +20,7 @@ const ACCOUNTS: [&str; 5] = ["ann", "cyd", "dan", "eve", "fay"];
 
 /// Tries a wrong password over one protocol. Returns whether the connection remains open.
 fn guess(wire: &mut LineClient, service: Service, number: usize) -> bool {
-    // Half of them try an account that exists.
+    // Half of the guesses are for an account that exists.
     let login = if number.is_multiple_of(2) {
         address("ann")
     } else {
@@ -72,7 +72,7 @@ fn log_in(fixture: &AttackFixture, account: &str, place: usize) -> Duration {
     begin.elapsed()
 }
 
-/// Returns the number of logins, and the times that 50 and 99 % and all of them needed at most.
+/// Returns the number of logins, and the median, 99th percentile and maximum of their durations.
 fn summary(times: &mut [Duration]) -> String {
     times.sort();
     let share = |percent: usize| times[(times.len() * percent / 100).min(times.len() - 1)];
@@ -94,7 +94,7 @@ fn password_guessing_does_not_block_other_logins() {
                 let service = services[thread % services.len()];
                 let mut number = 0;
                 while number < TRIES_OF_A_THREAD {
-                    // One address for a thousand attempts: most of them meet its lock.
+                    // Each address makes a thousand attempts, so most attempts find it locked out.
                     let mut wire = connect(fixture, service, thread * 1_000 + number / 1_000);
                     while number < TRIES_OF_A_THREAD && guess(&mut wire, service, thread * 100_000 + number) {
                         number += 1;
@@ -103,7 +103,8 @@ fn password_guessing_does_not_block_other_logins() {
                 running.fetch_sub(1, Ordering::Relaxed);
             });
         }
-        // The attacked account is one of them: none is locked out, at home or at a new address.
+        // `ACCOUNTS` includes the attacked account. No account may be locked out, at its usual address or at
+        // a new one.
         let (mut at_home, mut elsewhere) = (Vec::new(), Vec::new());
         while running.load(Ordering::Relaxed) > 0 {
             for (home, account) in ACCOUNTS.into_iter().enumerate() {

@@ -1,5 +1,5 @@
 //! Attacks on the real binary, while an ordinary client must be served all the time. `docs/limits.md` lists
-//! which limit each of them exceeds.
+//! which limit each attack exceeds.
 
 mod connections;
 mod descriptors;

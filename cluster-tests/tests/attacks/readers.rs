@@ -37,7 +37,8 @@ fn unread_fetch_is_closed_within_memory_limit() {
     }
     pop3.send_line("RETR 1");
     let with = fixture.process.resident_octets();
-    // None of them reads on; the server closes them after the configured write timeout.
+    // None of these clients reads any further. The server closes their connections after the configured write
+    // timeout.
     wait_for("the end of those that do not read", || {
         (fixture.process.descriptors() <= descriptors + 16).then_some(())
     });
@@ -80,7 +81,7 @@ fn unread_pipelined_replies_close_connection() {
     crowds[1].join(port(Service::Mx), (50, 0..50), true, &[b"EHLO client.example\r\n"]);
     crowds[2].join(port(Service::Pop3), (20, 0..20), true, &[b"CAPA\r\n"]);
     let commands = ["c FETCH 1 BODY.PEEK[]\r\n", "EHLO client.example\r\n", "CAPA\r\n"];
-    // Each sends as much as the server accepts, which is not for long.
+    // Each client sends commands for as long as the server accepts them, which soon ends.
     wait_for("the end of those that do not read", || {
         for (crowd, command) in crowds.iter().zip(commands) {
             crowd.say(command.repeat(100).as_bytes());
@@ -96,7 +97,7 @@ fn pipelined_noops_are_all_answered() {
     let mut wire = mail::log_in(&fixture.server, "ann");
     mail::command(&mut wire, "SELECT INBOX");
     let begin = Instant::now();
-    // In parts, so that client and server do not wait for each other forever.
+    // Send in parts, so that client and server do not deadlock on full buffers.
     for part in 0..100 {
         wire.send("n NOOP\r\n".repeat(1_000).as_bytes());
         for _ in 0..1_000 {

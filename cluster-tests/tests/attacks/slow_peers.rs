@@ -81,7 +81,7 @@ fn trickling_large_messages_leave_memory_for_others() {
         wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
         wire.ask("DATA", "354");
         wire.set_timeout(Duration::from_secs(1)).expect("a valid timeout");
-        // Without memory the server stops reading.
+        // The server stops reading when it has no memory left for the message, so the write may time out.
         let _ = (0..10).try_for_each(|_| wire.try_send(line.as_bytes()));
         slow.push(wire);
     }

@@ -7,8 +7,9 @@ use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::print_uncaptured;
 
-/// Largest resident memory of the server, in octets: a debug build with full caches, and space for what
-/// clients make it hold. Without limits each of these attacks takes far more.
+/// Limit for the server's resident memory, in octets. It allows for a debug build with full caches, plus the
+/// data that clients make the server hold. Without the server's limits, each of these attacks would take far
+/// more.
 const RESIDENT_OCTETS: u64 = 400 << 20;
 
 /// Logins without TLS, as from a webmail server: the cipher is not what is tested here.

@@ -56,8 +56,8 @@ fn slow_messages_leave_memory_for_others() {
         b"RCPT TO:<ann@example.test>\r\n",
         b"DATA\r\n",
     ];
-    // Memory for the announced SIZE is reserved for each, so some of them get none. The probe client's small
-    // message must still be accepted.
+    // The server reserves memory for the SIZE that each client announces, so some clients get none. The probe
+    // client's small message must still be accepted.
     crowd.join(fixture.server.port(Service::Mx), (400, 0..40), true, words);
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let literals: &[&[u8]] = &[login, b"b APPEND INBOX {50000000+}\r\n"];
@@ -76,8 +76,8 @@ fn oversized_literals_are_rejected_within_memory_limit() {
     let fixture = AttackFixture::begin("endless literals", IN_THE_CLEAR);
     let before = fixture.process.resident_octets();
     let chunk = vec![b'x'; 64 * 1024];
-    // The first is too large for APPEND and does not wait for `+`, so it is read and dropped. The second is
-    // larger still and closes the connection.
+    // The first literal is too large for APPEND and does not wait for `+`, so the server reads and discards
+    // it. The second is larger still, and the server closes the connection.
     for (command, closes) in [("a APPEND INBOX {100000000+}", false), ("a APPEND INBOX {4000000000+}", true)]
     {
         let mut wire = mail::log_in(&fixture.server, "ann");

@@ -20,7 +20,7 @@ use crate::support::mail;
 
 /// Longer than expunged messages are retained.
 const RETENTION: Duration = Duration::from_secs(17 * 24 * 60 * 60);
-/// Garbage is collected every minute, after the mail store has released the bodies.
+/// Timeout for garbage collection, which runs every minute, after the mail store has released the bodies.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(240);
 
 fn stop(server: &mut TestServer) {
@@ -49,7 +49,8 @@ fn advance_clock(server: &TestServer, by: Duration) {
     });
 }
 
-/// Expunges two thirds of these UIDs, and lets the running server rewrite their segments. Stops it.
+/// Expunges two thirds of these UIDs, waits until the server has rewritten their segments, and stops the
+/// server.
 fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize>) {
     let mut wire = mail::log_in(server, "ann");
     mail::command(&mut wire, "SELECT INBOX");
@@ -62,7 +63,8 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
     server.run();
     let is_rewritten = || (!segments(s3).is_subset(&before)).then_some(());
     wait_within(COLLECTED_WITHIN, "a rewritten segment", is_rewritten);
-    // It first ends the run that rewrites segments, whose last step is to delete objects.
+    // Before it stops, the server finishes the collection run that rewrites segments. The last step of that
+    // run deletes objects.
     stop(server);
 }
 
@@ -70,7 +72,7 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
 fn restored_backup_finds_mail_deleted_since() {
     let s3 = S3Server::start(&[BUCKET]);
     let mut server = TestServer::start_with(&["ann"], &options(&s3, ""));
-    // The last one of each 40 is an object of its own.
+    // The last message of each 40 is long enough to become an object of its own.
     for first in [0, 40] {
         deliver(&server, first..first + 39, 20_000);
         deliver(&server, first + 39..first + 40, 600_000);
@@ -84,7 +86,7 @@ fn restored_backup_finds_mail_deleted_since() {
     server.run();
     expunge_and_rewrite(&mut server, &s3, 1..41);
     server.run();
-    // The second time, what was rewritten the first time has had no references for 17 days.
+    // In this second round, the segments that the first round replaced have been unreferenced for 17 days.
     expunge_and_rewrite(&mut server, &s3, 41..81);
 
     fs::remove_dir_all(&data).expect("removed");

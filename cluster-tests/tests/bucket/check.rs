@@ -1,5 +1,5 @@
-//! The bucket check: which cluster a bucket belongs to and what it supports. It runs at the start and later,
-//! and its errors name the cause.
+//! The bucket check, which finds out which cluster a bucket belongs to and which features it supports. The
+//! check runs at the start and later, and its errors name the cause.
 
 use std::time::Duration;
 

@@ -33,7 +33,7 @@ async fn bucket_requests_survive_every_fault() {
         let mut writer = fixture.bodies.writer(DOMAIN);
         writer.write(&long[..LONG / 2]).await.expect("taken in");
         met(RequestKind::Part);
-        // This one hits the request that completes the upload.
+        // This fault hits the request that completes the upload.
         plan.next(RequestKind::Multipart, fault);
         writer.write(&long[LONG / 2..]).await.expect("taken in");
         let staged = writer.finish().await.expect("taken in");
@@ -59,8 +59,8 @@ async fn bucket_requests_survive_every_fault() {
         met(RequestKind::Delete);
         assert_eq!(fixture.objects(), 0, "{fault:?}");
     }
-    // If the response to its creation was lost, no process knows the upload. It has no parts and costs
-    // nothing.
+    // If the response to the creation of an upload was lost, no process knows that upload, and it stays open.
+    // It has no parts and costs nothing.
     assert!(fixture.server.open_uploads() <= 2, "{}", fixture.server.open_uploads());
 }
 
@@ -93,7 +93,7 @@ async fn random_bucket_faults_lose_and_leak_nothing() {
             fixture.drop_reference(id, owner(uid)).await;
         }
         if uid % 8 == 0 {
-            // Both may fail and are repeated later.
+            // Packing and collection may fail here. They are repeated later.
             let _ = fixture.bodies.pack_once().await;
             let _ = fixture.bodies.run_gc().await;
         }
@@ -150,7 +150,7 @@ async fn abandoned_upload_is_aborted_by_other_process() {
     assert_eq!((fixture.server.open_uploads(), fixture.objects()), (0, 0));
 }
 
-/// As with a key that was revoked and replaced.
+/// The service refuses all requests for a while, as when an access key is revoked and later replaced.
 #[tokio::test(flavor = "multi_thread")]
 async fn upload_is_aborted_once_credentials_allow_it() {
     let fixture = BucketFixture::new(settings()).await;

@@ -87,7 +87,7 @@ fn await_packed(node: &TestServer) {
 /// Checks that INBOX contains exactly these messages, each complete and once.
 fn assert_holds(node: &TestServer, account: &str, expected: impl Iterator<Item = usize>) {
     let mut expected: BTreeSet<usize> = expected.collect();
-    // A node that found the bucket unavailable asks it again after five seconds at the latest.
+    // A node that found the bucket unavailable tries it again within five seconds.
     let messages = wait_for("the node to read from the bucket", || mail::messages_now(node, account));
     for found in messages {
         let (_, rest) = found.split_once("Subject: number ").expect("a message of this test");

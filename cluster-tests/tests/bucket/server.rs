@@ -225,7 +225,7 @@ fn kill_during_packing_keeps_each_message_once() {
 #[test]
 fn small_messages_share_bucket_writes() {
     let s3 = S3Server::start(&[BUCKET]);
-    // With a longer age only full segments are written, and the rest once.
+    // With a longer segment age the server writes only full segments, and one more for the remaining bodies.
     let mut options = options(&s3, "");
     options.settings = options.settings.replace("segment_age_seconds = 1", "segment_age_seconds = 20");
     let server = TestServer::start_with(&["ann"], &options);

@@ -61,8 +61,8 @@ async fn bodies_staged_during_outage_are_packed_once() {
     fixture.server.plan().set_away(false);
     let before = fixture.server.plan().asked(RequestKind::Put);
     assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, 51);
-    // One for the segment, one for the domain's key, and one for the long body unless it is uploaded in
-    // parts.
+    // One PUT is for the segment, one for the domain's key, and one for the long body unless it is uploaded
+    // in parts.
     assert!(fixture.server.plan().asked(RequestKind::Put) - before <= 3);
     assert_eq!(fixture.bodies.pack_backlog().await.expect("counts").bodies, 0);
     let reopened = fixture.reopened(settings()).await;

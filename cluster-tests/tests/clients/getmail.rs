@@ -1,4 +1,4 @@
-//! getmail6 over IMAP and POP3: fetches each message once, and deletes it there if asked to.
+//! getmail6 over IMAP and POP3: fetches each message once, and deletes it on the server if asked to.
 
 use std::fs;
 use std::process::Command;

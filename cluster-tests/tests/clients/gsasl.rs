@@ -1,4 +1,4 @@
-//! SCRAM with GNU SASL, which binds it to the TLS connection, and with Python's cryptography.
+//! SCRAM with GNU SASL, which uses TLS channel binding, and with Python's cryptography.
 
 use std::process::Command;
 
@@ -17,7 +17,8 @@ fn scram_works_in_all_protocols() {
     };
     wait_for("SCRAM is offered", is_offered);
 
-    // Without PLUS the client must not know of a binding, or it takes the server's for an attacker's.
+    // For the mechanism without PLUS, channel binding must be off in the client. Otherwise the client signals
+    // that it supports binding, and the exchange fails as a downgrade attack.
     for (mechanism, binding) in [("SCRAM-SHA-256-PLUS", None), ("SCRAM-SHA-256", Some("--no-cb"))] {
         let log_in = |password: &str| {
             let mut gsasl = Command::new("gsasl");

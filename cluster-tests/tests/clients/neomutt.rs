@@ -1,4 +1,5 @@
-//! neomutt without a person: sends from the command line, then reads and files by prepared keys.
+//! neomutt, run non-interactively: sends from the command line, then reads and files a message by scripted
+//! keystrokes.
 
 use std::fs;
 use std::process::Command;

@@ -11,7 +11,7 @@ use sterna_cluster_tests::server::{DOMAIN, Service, TestServer};
 
 use super::support::{assert_has, deliver};
 
-/// Longest time in which a node stops, without other nodes too.
+/// Longest time that a node may take to stop, even if no other node is running.
 const LONGEST_STOP: Duration = Duration::from_secs(12);
 
 /// Adds the test domain with the account `ann`.
@@ -65,7 +65,7 @@ fn voters_create_one_cluster_in_any_order() {
 fn empty_disk_replaces_lost_voter() {
     let mut cluster = three_voters();
     deliver(&cluster.nodes[1], "ann", "before");
-    // The first of the list could create a cluster, and must not.
+    // The first node of the list is the one that creates clusters, but it must not create another one here.
     cluster.nodes[0].kill();
     fs::remove_dir_all(cluster.nodes[0].data()).expect("removed");
     deliver(&cluster.nodes[1], "ann", "meanwhile");
@@ -82,7 +82,7 @@ fn empty_disk_replaces_lost_voter() {
 #[test]
 fn removed_voter_joins_anew() {
     let mut cluster = three_voters();
-    // The first node to ask gets the lower number.
+    // The node numbers depend on the order in which the nodes asked to join.
     let [kept, removed] = [1, 2].map(|node| cluster.status(node)["node"].as_u64().expect("a number"));
     cluster.nodes[2].kill();
     cluster.nodes[0].cli(&["cluster", "remove", &removed.to_string()]);

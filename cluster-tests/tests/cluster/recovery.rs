@@ -38,7 +38,7 @@ fn nodes_given_up_by_recovery_do_not_serve() {
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     cluster.nodes[0].cli(&["cluster", "recover", "--accept-loss"]);
     cluster.nodes[0].run();
-    // They are a majority of the voters that they know.
+    // These two nodes would be a majority of the voters in their old membership.
     cluster.nodes[1..].iter_mut().for_each(TestServer::launch);
     for node in &mut cluster.nodes[1..] {
         assert!(!node.wait().success());
@@ -49,7 +49,7 @@ fn nodes_given_up_by_recovery_do_not_serve() {
     deliver(&cluster.nodes[0], "ann", "alone");
 }
 
-/// A start raises the generation of the data in three places.
+/// A start raises the generation of the data in three places. The node is killed after each of these writes.
 #[test]
 fn voter_killed_while_starting_votes_again() {
     let mut cluster = TestCluster::start(&["ann"]);
@@ -99,12 +99,12 @@ fn old_copy_gets_no_vote_without_quorum() {
     assert_has(&cluster.nodes[2], "ann", &["before".into()]);
 }
 
-/// As with snapshots of all machines.
+/// All nodes get old copies of their data, as when snapshots of all machines are restored.
 #[test]
 fn cluster_of_old_copies_waits_for_recovery() {
     let mut cluster = TestCluster::start(&["ann"]);
     deliver(&cluster.nodes[0], "ann", "before");
-    // A majority has acknowledged it. The node that recovers has to be one of them.
+    // A majority has stored the message. Make sure that the node that will recover the cluster is part of it.
     assert_has(&cluster.nodes[1], "ann", &["before".into()]);
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     let copies = cluster.nodes.each_ref().map(DataCopy::of);

@@ -69,7 +69,7 @@ fn learner_accepts_mail_without_quorum() {
     fourth.run();
     cluster.nodes[1].cli(&["cluster", "add", "4", "--copy"]);
     assert_eq!(members(&cluster, 0), serde_json::json!([[[1, 2, 3], [4]], [[1, 2, 3], []]]));
-    // Its mail is forwarded, so the group `mail` is not needed.
+    // The alias only forwards mail, so accepting it as a recipient does not need the group `mail`.
     let [team, ann] = ["team", "ann"].map(address);
     fourth.cli(&["alias", "add", &team, "far@elsewhere.test"]);
     assert!(told_of(&fourth, &address("nobody")).starts_with("550"));

@@ -6,8 +6,8 @@ use std::sync::Mutex;
 use sterna_cluster_tests::faulty_disk::Disk;
 use sterna_cluster_tests::test_env::print_uncaptured;
 
-/// Disks in use at the same time: while one program waits for its disk, another one works. Also one disk for
-/// each of three nodes.
+/// Number of disks in use at the same time, so that one program works while another waits for its disk. It is
+/// also enough for a cluster of three nodes with one disk each.
 const DISKS: usize = 3;
 
 /// Returns the path of the crash writer.

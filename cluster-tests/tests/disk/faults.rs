@@ -100,8 +100,8 @@ impl<'a> Trial<'a> {
             return Err(format!("the error does not name its cause: {said}"));
         }
         self.ledger.settle(told).map_err(|error| format!("{error}; {said}"))?;
-        // If the error was not noticed, the machine usually keeps running, and unwritten data can still be
-        // read.
+        // In half of the trials the power stays on. A machine usually keeps running after an unnoticed error,
+        // and data that never reached the disk can then still be read.
         if at.is_multiple_of(2) {
             self.disk.keep_power()
         } else {

@@ -67,7 +67,7 @@ impl<'a> Server<'a> {
     }
 
     /// Cuts the power at this point of a first start, then checks that the next start succeeds. Returns false
-    /// if the first start finished before.
+    /// if the first start finished before that point.
     fn start_twice(&self, at: u64) -> bool {
         self.disk.format();
         self.run(DiskFaults { cut_at: Some(at), seed: at, ..DiskFaults::default() });

@@ -49,7 +49,7 @@ impl Mount {
 
 impl Drop for Mount {
     fn drop(&mut self) {
-        // Lazy, because the server may still use it.
+        // Unmount lazily, because the server may still use the file system.
         let _ = Command::new("umount").arg("--lazy").arg(self.folder.path()).status();
     }
 }
@@ -109,7 +109,7 @@ fn full_disk_causes_only_temporary_errors() {
     append_is_refused(&server);
     // Accepted mail can be read while nothing can be written.
     assert_eq!(mail::count(&server, "ann"), taken + 1);
-    // Senders use the next MX meanwhile.
+    // Port 25 closes, so that senders use the next MX.
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, server.port(Service::Mx))).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
     assert!(server.is_ready(), "users can still read their mail");

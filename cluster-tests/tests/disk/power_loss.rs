@@ -1,6 +1,6 @@
 //! Cuts the power again and again while the stores write, on a disk that loses what was not synced
 //! (`sterna_cluster_tests::faulty_disk`). The stores must open every time, with everything that was
-//! acknowledged, and with nothing in part.
+//! acknowledged, and without partial commits.
 //!
 //! A seed determines several runs on one data folder. `STERNA_POWER_LOSS_SEEDS` sets the number of seeds,
 //! `STERNA_POWER_LOSS_FIRST` the first one; a failure prints the settings that repeat it. The program's

@@ -26,7 +26,7 @@ pub(super) struct Found {
 pub(super) struct Counts {
     pub(super) promised: usize,
     pub(super) doubtful: usize,
-    /// Those of them that exist.
+    /// Attempts in `doubtful` whose message exists.
     pub(super) doubtful_there: usize,
     pub(super) messages: usize,
     pub(super) far: usize,
@@ -94,7 +94,8 @@ pub(super) fn mailboxes(world: &SharedState, at: usize) -> HashMap<Mailbox, Foun
     all
 }
 
-/// Checks that every attempt is where it must be and nowhere else, and the same for the editors' messages.
+/// Checks that the message of every attempt is where it must be and nowhere else. Checks the editors'
+/// messages in the same way.
 pub(super) fn attempts(
     ledger: &Ledger,
     found: &HashMap<Mailbox, Found>,
@@ -121,8 +122,8 @@ pub(super) fn attempts(
         for (name, attempt) in &known.attempts {
             let there = |place: &Mailbox| copies.remove(&(name.clone(), *place)).unwrap_or(0);
             let mut there: Vec<usize> = attempt.places.iter().map(there).collect();
-            // The remote server may get a message twice: if it had accepted it, and this server was killed
-            // before it recorded that.
+            // The remote server may get a message twice, if Sterna was killed after that server had accepted
+            // the message but before Sterna recorded the delivery.
             there.extend(attempt.remote.then(|| usize::from(far.contains(name))));
             judge(name, attempt, &there, &mut counts);
         }

@@ -91,7 +91,7 @@ fn options(far: &Far, s3: &S3Server) -> Options {
 /// For each kind of fault: how often it was injected, and the longest time until all nodes were ready again.
 type Struck = BTreeMap<&'static str, (usize, Duration)>;
 
-/// Injects faults for so long; without a duration, each kind once.
+/// Injects faults for the given duration. Without a duration, injects each kind once.
 fn strike_again_and_again(
     injector: &mut FaultInjector,
     world: &SharedState,

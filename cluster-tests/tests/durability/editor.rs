@@ -19,8 +19,8 @@ use super::shared::{Line, RetryMode, SharedState};
 const MOST: usize = 40;
 /// Most messages in one command.
 const NAMED: usize = 8;
-/// Messages that the bulk editor copies at once, and addresses in each of them. The server's data about them
-/// is too large for one transaction, so they are stored in parts, which no client may see.
+/// Number of messages that the bulk editor copies at once, and of addresses in each message. Their metadata
+/// is too large for one transaction, so the server stores them in parts. No client may see a partial copy.
 const BULK: usize = 100;
 const BULK_ADDRESSES: usize = 1000;
 
@@ -226,7 +226,7 @@ impl<'w> Editor<'w> {
         }
     }
 
-    /// Copies all of INBOX, then removes the copies, in turn.
+    /// Alternates between copying all of INBOX and removing the copies.
     fn next_of_bulk(&mut self) -> Operation {
         let copies = &self.edits.state[1];
         let uids = copies.keys().copied().collect();

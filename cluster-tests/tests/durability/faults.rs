@@ -105,7 +105,7 @@ impl Fault {
 }
 
 /// Returns an endless sequence of faults: all these kinds in random order, again and again. The long pause
-/// occurs once; power losses need disks.
+/// occurs only once, and power losses occur only if faulty disks are mounted.
 pub(super) fn without_end(
     mut round: Vec<Fault>,
     mut random: StdRng,
@@ -156,7 +156,8 @@ impl FaultInjector {
             Fault::ConnectionsReset => self.network.reset(leader),
             Fault::LeadMoved => {
                 let to = self.trio.numbers[follower].to_string();
-                // Refused while the node does not answer, as right after another fault.
+                // The transfer is refused while the node does not answer, for example right after another
+                // fault.
                 wait_for("another leader", || {
                     let mut transfer = self.trio.nodes[follower].command(&["cluster", "transfer", &to]);
                     programs::run(&mut transfer).status.success().then_some(())
@@ -268,8 +269,8 @@ impl FaultInjector {
     }
 }
 
-/// Returns a time in seconds that is longer than repeated deliveries are detected for, and sometimes longer
-/// than the queue keeps trying.
+/// Returns a time in seconds that exceeds the period in which repeated deliveries are detected, and sometimes
+/// also the period for which the queue retries.
 fn days(random: &mut StdRng) -> i64 {
     random.random_range(2 * 86_400..8 * 86_400)
 }

@@ -135,7 +135,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok((others, found.split(' ').skip(2).count()))
     }
 
-    /// Appends a message. Returns UIDVALIDITY and the UID. With `is_known` the ledger contains the attempt.
+    /// Appends a message. Returns UIDVALIDITY and the UID. `is_known` says that the attempt is recorded in
+    /// the ledger.
     pub(super) fn append(
         &mut self,
         place: Mailbox,

@@ -17,7 +17,7 @@ use super::shared::SharedState;
 use super::workload::{Crowd, Far};
 use crate::support::mail;
 
-/// 64 of them store messages.
+/// The clients. 64 of them store messages.
 const CROWD: Crowd = Crowd { mx_senders: 40, submitters: 8, appenders: 16, idlers: 0 };
 /// Number of kills, unless `STERNA_KILLS` is set.
 const KILLS: u64 = 10;

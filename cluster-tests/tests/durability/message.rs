@@ -22,7 +22,7 @@ pub(super) struct Name {
     pub(super) attempt: u32,
     /// Size of the body in octets.
     pub(super) octets: usize,
-    /// Number of addresses in Cc. They enlarge the server's data about the message.
+    /// Number of addresses in Cc. They enlarge the message's metadata on the server.
     pub(super) addresses: usize,
 }
 

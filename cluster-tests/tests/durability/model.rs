@@ -34,8 +34,8 @@ pub(super) enum Mode {
 }
 
 impl Operation {
-    /// Returns the state after the command without new messages, the index of the mailbox that gets them, and
-    /// the new messages in the order of their UIDs.
+    /// Returns three things: the state after the command, without the messages that it adds; the index of the
+    /// mailbox that gets these messages; and the messages, in the order of their UIDs.
     pub(super) fn apply(&self, before: &State) -> (State, usize, Vec<Own>) {
         let mut state = before.clone();
         let picked = |at: usize, uids: &[u32]| uids.iter().map(|uid| before[at][uid].clone()).collect();
@@ -59,8 +59,8 @@ impl Operation {
         }
     }
 
-    /// Returns whether a command without a response was executed. The error describes a state that is neither
-    /// before nor after it.
+    /// Returns whether a command without a response was executed. Returns an error if `found` matches neither
+    /// the state before the command nor the state after it.
     pub(super) fn was_done(&self, before: &State, found: &State) -> Result<bool, String> {
         if before == found {
             return Ok(false);

@@ -28,7 +28,7 @@ fn old_copy_beside_stale_voter_loses_no_mail() {
 fn copy_of_running_node_loses_no_mail() {
     keeps_all_mail(binary::sterna(), |trio, world| {
         world.fault_started("a copy");
-        // What a snapshot of the volume contains at one moment.
+        // Copy the data of a paused node, as a snapshot of its volume would.
         trio.nodes[2].pause();
         let copy = DataCopy::of(&trio.nodes[2]);
         trio.nodes[2].resume();
@@ -37,8 +37,8 @@ fn copy_of_running_node_loses_no_mail() {
     });
 }
 
-/// An operator upgrades a cluster, and takes that back node by node with copies of the data folders. Both
-/// releases compare copies.
+/// An operator upgrades a cluster, and then rolls it back node by node with copies of the data folders. Both
+/// releases detect old copies.
 #[test]
 fn going_back_to_copies_one_by_one_loses_no_mail() {
     let (old, new) = (binary::sterna(), binary::other_release());
@@ -66,8 +66,8 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
     });
 }
 
-/// Nodes 1 and 3 accept mail without node 2. Then 3 gets its old copy, and meets node 2 before node 1 is
-/// back.
+/// Nodes 1 and 3 accept mail while node 2 is stopped. Then node 3 gets its old copy, and starts together with
+/// node 2 while node 1 is down.
 fn put_back_beside_stale_voter(trio: &mut TestCluster, world: &SharedState, copy: &DataCopy) {
     world.after_steps(STEPS);
     world.fault_started("an old copy");

@@ -60,7 +60,8 @@ impl Refusal {
 pub(super) enum RetryMode {
     /// Tries the next server at once.
     Hasty,
-    /// Waits until the fault has ended: it must determine whether a command without a response was executed.
+    /// Waits until the fault has ended, because the client must then determine whether a command without a
+    /// response was executed.
     Patient,
 }
 
@@ -147,7 +148,7 @@ impl SharedState {
         }
     }
 
-    /// Records the begin of a fault: from now on responses may be missing.
+    /// Records the start of a fault. From now on responses may be missing.
     pub(super) fn fault_started(&self, fault: &'static str) {
         let mut state = self.lock();
         state.faults += 1;
@@ -178,8 +179,8 @@ impl SharedState {
         (state.waits.clone(), state.refusals.clone())
     }
 
-    /// Runs a session with one of the servers, beginning with `first`. Repeats it if a fault ended it or,
-    /// with several servers, if one rejected it temporarily. Any other error fails the test.
+    /// Runs a session with one of the servers, beginning with `first`. Repeats the session if a fault ended
+    /// it. With several servers, also repeats it after a temporary rejection. Any other error fails the test.
     pub(super) fn retry(
         &self,
         service: Service,
@@ -216,7 +217,8 @@ impl SharedState {
         if service == Service::Submissions { wire.try_start_tls(&node.authority) } else { Ok(wire) }
     }
 
-    /// Returns whether there is a fault, and the number of faults so far. Waits first if the client must.
+    /// Returns whether there is a fault, and the number of faults so far. With [`RetryMode::Patient`] or a
+    /// single server, first waits until the current fault has ended.
     fn look_around(&self, manner: RetryMode) -> (bool, u64) {
         let waits = manner == RetryMode::Patient || self.nodes.len() == 1;
         let wrong =

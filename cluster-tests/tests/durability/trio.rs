@@ -19,7 +19,8 @@ use crate::support::mail;
 const CROWD: Crowd = Crowd { mx_senders: 8, submitters: 3, appenders: 4, idlers: 3 };
 /// Lines that all clients together send and receive between two events.
 pub(super) const STEPS: u64 = 2000;
-/// Pause of each client between two messages. Without it, most of the time would be needed for the audit.
+/// Pause of each client between two messages. Without the pause there would be so many messages that the
+/// audit would take most of the test's time.
 const PACE: Duration = Duration::from_millis(300);
 
 /// Starts a cluster with this binary, runs `meanwhile` while clients work, and checks that every acknowledged
@@ -67,7 +68,7 @@ pub(super) fn restart(trio: &mut TestCluster, place: usize, binary: &Path, world
     say(&format!("node {} runs {} after {} ms", place + 1, binary.display(), begin.elapsed().as_millis()));
 }
 
-/// Stops a node in order.
+/// Shuts a node down gracefully.
 pub(super) fn stop(node: &mut TestServer) {
     node.terminate();
     assert!(node.wait().success(), "{}", node.log());

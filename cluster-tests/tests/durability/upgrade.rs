@@ -19,7 +19,7 @@ use crate::support::mail;
 /// Garbage is collected every minute, by a node that may first have to wait for the lease of another one.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(300);
 
-/// Returns the log line of a node when the newest form of stored data may be written.
+/// Returns the line that a node logs once the newest data format may be written.
 fn new_format() -> String {
     let format = serde_json::to_string(&DataFormat::CURRENT).expect("a number");
     format!("the highest data format that all nodes read has changed data_format={format}")
@@ -64,8 +64,8 @@ fn is_old(node: &TestServer, old: &Path) -> bool {
     node.binary() == old
 }
 
-/// Starts a cluster of the first release, lets `upgrade` restart all nodes with this one under load, and
-/// checks that every acknowledged message is there.
+/// Starts a cluster of the first release, lets `upgrade` restart all nodes with the current release under
+/// load, and checks that every acknowledged message is there.
 fn upgrade_under_load(old: &Path, upgrade: impl FnOnce(&mut TestCluster, &SharedState)) {
     trio::keeps_all_mail(old, |trio, world| {
         upgrade(trio, world);
@@ -98,8 +98,8 @@ fn unreferenced_object(node: &TestServer, bodies: &Path) -> PathBuf {
     objects().difference(&before).next().expect("a long message has its own object").clone()
 }
 
-/// The first release deletes an object an hour after its last reference is gone, here after a minute. This
-/// one keeps it for 30 days.
+/// The first release deletes an object an hour after its last reference is gone (in this test, after a
+/// minute). The current release keeps it for 30 days.
 #[test]
 fn first_release_keeps_objects_for_upgraded_node() {
     let Some(old) = binary::first_release() else { return };

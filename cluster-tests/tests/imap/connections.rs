@@ -1,4 +1,4 @@
-//! After its login a connection counts for its account.
+//! After login, a connection counts towards the limit of its account instead of the limit of its address.
 
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
@@ -19,7 +19,8 @@ fn connections_count_for_account_after_login() {
         wire.expect(answer);
         wire
     };
-    // A hundred for the account, and four of the five for the address.
+    // A hundred connections count towards the account's limit. Four more count towards the address's limit of
+    // five.
     let _of_ann: Vec<_> = (0..104).map(|_| log_in("ann", "a OK")).collect();
     assert!(log_in("ann", "a NO [LIMIT]").until_closed().starts_with("* BYE"));
     let mut of_bob = wait_for("the refused connection to end", || {

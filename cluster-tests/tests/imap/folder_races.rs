@@ -10,7 +10,7 @@ use super::synchronizing_client::number_after;
 use crate::support::mail;
 
 const COMMANDS: [&str; 3] = ["RENAME Old New", "DELETE Old", "APPEND Old {14+}\r\nSubject: x\r\n\r\n"];
-/// What each of them gets if the folder is gone.
+/// The response to each of `COMMANDS` if the folder no longer exists.
 const REFUSALS: [&str; 3] = ["r NO [NONEXISTENT]", "r NO [NONEXISTENT]", "r NO [TRYCREATE]"];
 
 #[test]
@@ -24,7 +24,7 @@ fn concurrent_rename_delete_and_append_take_turns() {
         let validity = status(&mut clients[1], "Old", "UIDVALIDITY").expect("just created");
         assert!(validity > last_validity, "round {round}: UIDVALIDITY {validity} after {last_validity}");
         last_validity = validity;
-        // Each command is sent first, and to each node.
+        // Over the rounds, each command takes its turn at being sent first, and is sent to each node.
         let node_of = |command: usize| (command + round / 3) % 3;
         for command in (round..round + 3).map(|command| command % 3) {
             clients[node_of(command)].send_line(&format!("r {}", COMMANDS[command]));

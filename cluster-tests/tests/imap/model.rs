@@ -1,8 +1,8 @@
 //! Random commands of several clients on three nodes, against a naive account.
 //!
-//! In each round up to three clients send a change at the same time. A fresh client must then find what the naive account
-//! has after these changes in one of their orders. Clients disconnect for random numbers of rounds, return at any node, and
-//! must then know the same as the fresh one.
+//! In each round up to three clients send a change at the same time. A fresh client must then find the state
+//! that the naive account reaches by applying these changes in some order. Clients disconnect for a random
+//! number of rounds and reconnect to any node, and must then see the same state as the fresh client.
 
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,7 @@ const CLIENTS: [(&str, usize); 7] = [
     ("CONDSTORE", 1),
 ];
 const FLAGS: [&str; 4] = [DELETED, "\\Seen", "\\Flagged", "$Work"];
-/// A larger mailbox gets no copies.
+/// Number of messages from which a mailbox gets no more copies.
 const MESSAGES: usize = 30;
 
 #[test]
@@ -85,7 +85,8 @@ fn random_commands_match_naive_account() {
     print_uncaptured(&format!("IMAP model: {rounds} rounds, {connects} connects"));
 }
 
-/// Chooses a change of messages that the client knows, also of those that others have expunged meanwhile.
+/// Chooses a random change to messages that the client knows, including messages that others have expunged
+/// meanwhile.
 fn random_change(
     rng: &mut StdRng,
     client: &SynchronizingClient,
@@ -110,7 +111,8 @@ fn random_change(
     }
 }
 
-/// Returns whether the changes, each with the mailbox that its client has selected, have this result in any order.
+/// Returns whether some order of the changes leads from `before` to `after`. Each change comes with the
+/// mailbox that its client has selected.
 fn can_lead_to(before: &NaiveAccount, changes: &[(usize, Change)], after: &NaiveAccount) -> bool {
     if changes.is_empty() {
         return before == after;

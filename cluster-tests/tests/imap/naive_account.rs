@@ -12,7 +12,7 @@ pub(super) type Messages = BTreeMap<u32, Message>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Message {
-    /// Each appended message has another size, which identifies it.
+    /// Each appended message has a different size, which identifies it.
     pub(super) octets: usize,
     pub(super) flags: Flags,
 }

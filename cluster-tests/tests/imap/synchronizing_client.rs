@@ -1,5 +1,5 @@
-//! A client that keeps a copy of one mailbox. It fetches each message once; all else it learns from untagged responses,
-//! and after a reconnect from QRESYNC (RFC 7162 §6).
+//! A client that keeps a copy of one mailbox. It fetches each message once. It learns all later changes from
+//! untagged responses, and after a reconnect from QRESYNC (RFC 7162 §6).
 
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::TestServer;
@@ -9,13 +9,14 @@ use crate::support::mail;
 
 /// A client's copy of a mailbox, with its connection.
 pub(super) struct SynchronizingClient {
-    /// What it enables. Without QRESYNC it begins afresh with each connection.
+    /// Extensions that the client enables. Without QRESYNC it discards its copy at each connection.
     extensions: &'static str,
     pub(super) mailbox: usize,
     pub(super) messages: Messages,
     uid_validity: u64,
     modseq: u64,
-    /// Messages by EXISTS. Those beyond `messages` are the newest ones, and not fetched yet.
+    /// Number of messages according to EXISTS. Any that are not in `messages` are the newest ones, and have
+    /// not been fetched yet.
     exists: usize,
     wire: Option<LineClient>,
 }

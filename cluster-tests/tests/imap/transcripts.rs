@@ -1,9 +1,10 @@
-//! Plays the transcripts of `node` against the real binary: on one node, and on three with each connection of a file at
-//! another node.
+//! Plays the transcripts of `node` against the real binary: on one node, and on three nodes with each
+//! connection of a file at a different node.
 //!
-//! All files share the servers, each with an account of its own for ann. A file that names users gets a domain instead, of the
-//! same length as `example.org` so that literals keep their size. Files with `@raw` share ann; they change no mail. Those
-//! with `@limit` or `@notice` are left out: no setting has such values.
+//! All files share the servers, and each file gets its own account for ann. A file that names users gets its
+//! own domain instead, with a name as long as `example.org` so that literals keep their size. Files with
+//! `@raw` share one account for ann, because they change no mail. Files with `@limit` or `@notice` are
+//! skipped, because no setting of the real binary can produce their values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -61,7 +62,8 @@ fn create_account(node: &TestServer, address: &str, quota_octets: Option<u64>) {
     run_with(&mut command, format!("{PASSWORD}\n").as_bytes()).succeeded();
 }
 
-/// Creates the accounts of a file. Returns what follows a user's name in its address, and the file for these accounts.
+/// Creates the accounts of a file. Returns the suffix that turns a user's name into its address, and the
+/// transcript adapted to these accounts.
 fn prepare(node: &TestServer, index: usize, text: &str) -> (String, Transcript) {
     let mut transcript = Transcript::parse(text);
     if transcript.raw {
@@ -80,14 +82,15 @@ fn prepare(node: &TestServer, index: usize, text: &str) -> (String, Transcript) 
     (suffix, transcript)
 }
 
-/// Returns the first failure, after its line number.
+/// Plays one file. The error is the first failure, prefixed with its line number.
 fn play(nodes: &[TestServer], index: usize, text: &str) -> Result<(), String> {
     let original = Transcript::parse(text);
     if original.append_limit_octets.or(original.idle_notice_s).is_some() {
         return Ok(());
     }
     let (suffix, transcript) = prepare(&nodes[index % nodes.len()], index, text);
-    // With one connection and no later message, one node serves the whole file: each further one costs a password hash.
+    // If the file has one connection and stores no message after its start, one node serves the whole file.
+    // Each further node would cost a password hash.
     let mut later = transcript.steps.iter().skip_while(|(_, step)| matches!(step, Step::Store { .. }));
     let is_alone = later.all(|(_, step)| {
         matches!(step, Step::Send { connection: 1, .. } | Step::Expect { connection: 1, .. })
@@ -122,18 +125,19 @@ fn play(nodes: &[TestServer], index: usize, text: &str) -> Result<(), String> {
 /// Plays one file.
 struct Player<'t> {
     nodes: &'t [TestServer],
-    /// Position of the file, by which it begins at another node.
+    /// Index of the file. It determines the node of each connection, so that files begin at different nodes.
     index: usize,
-    /// What follows a user's name in its address.
+    /// Suffix that turns a user's name into its address.
     suffix: String,
     transcript: &'t Transcript,
     connections: BTreeMap<u32, LineClient>,
-    /// In a cluster, for each connection another one of the same user and node that examines the same mailbox.
+    /// In a cluster, a second connection for each connection of the file. It has the same user and node, and
+    /// examines the same mailbox.
     observers: BTreeMap<u32, LineClient>,
 }
 
 impl<'t> Player<'t> {
-    /// Returns the node of a connection. Number 0 stores the messages.
+    /// Returns the node of a connection. Connection 0 is the one that stores the messages.
     fn node(&self, connection: u32) -> &'t TestServer {
         &self.nodes[(self.index + connection as usize) % self.nodes.len()]
     }
@@ -174,9 +178,9 @@ impl<'t> Player<'t> {
         }
     }
 
-    /// Makes the connection's node learn what other nodes have changed in its open mailbox. By itself it does so some
-    /// milliseconds later, but transcripts expect a change in the very next FETCH. The sessions of a node share their view
-    /// of a mailbox, so a NOOP of the observer suffices.
+    /// Makes the connection's node pick up what other nodes have changed in the connection's open mailbox.
+    /// The node would do so by itself a few milliseconds later, but transcripts expect a change in the very
+    /// next FETCH. The sessions of a node share their view of a mailbox, so a NOOP of the observer suffices.
     fn catch_up(&mut self, connection: u32, sent: &str) {
         if let Some(observer) = self.observers.get_mut(&connection) {
             run(observer, "NOOP");

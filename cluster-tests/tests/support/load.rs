@@ -24,7 +24,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// `port`: that of Postfix.
+    /// Starts to send messages to the Postfix at `port`.
     pub(crate) fn start(port: u16) -> Self {
         Self::start_with_pace(port, PACE)
     }

@@ -21,7 +21,7 @@ pub(crate) fn submit(server: &TestServer, account: &str, recipients: &[&str], me
     submit_with(server, account, "", recipients, message);
 }
 
-/// Does the same with parameters of MAIL.
+/// As [`submit`], with parameters of MAIL.
 pub(crate) fn submit_with(
     server: &TestServer,
     account: &str,

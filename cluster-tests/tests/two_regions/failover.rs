@@ -1,6 +1,7 @@
 //! The primary region is cut off under load and returns, then it is destroyed and the other region takes over.
 //!
-//! `STERNA_TWO_REGIONS_SECONDS` repeats the bad days of `faults` for this long before the destruction.
+//! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `faults` are repeated for that long before the
+//! region is destroyed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ use crate::region_loss::stated_lag;
 use crate::support::load::{Load, subject};
 use crate::support::mail;
 
-/// Most that may be lost, and longest time without service.
+/// Longest period of mail that may be lost (RPO), and longest time without service (RTO).
 const RPO: Duration = Duration::from_secs(10);
 const RTO: Duration = Duration::from_secs(60);
 /// Messages that arrive before the first fault and after the last one; half as many are held meanwhile.
@@ -29,8 +30,9 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     if fault.holds_mail {
         wait_within(2 * TIMEOUT, "held mail", || (world.north.held() >= MESSAGES as u64 / 2).then_some(()));
     }
-    // About 20 seconds: longer than the timeouts between nodes. A sender that is still connected to the backup region
-    // has mail held there within a second.
+    // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. The wait for held
+    // mail can be much shorter: if the sender is still connected to the backup region, mail is held there
+    // within a second.
     load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
@@ -62,7 +64,8 @@ fn lost_region_is_replaced_without_loss() {
         survive(&world, &load, fault, &mut program);
     }
 
-    // Held messages were sent long ago, but have just reached the primary region. The lag counts from then.
+    // Held messages were sent long ago, but have only just reached the primary region. The standby's lag
+    // counts from that arrival.
     let arrived = Instant::now();
     let is_complete = |lag: &Duration| *lag <= RPO && *lag + Duration::from_secs(2) < arrived.elapsed();
     let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(is_complete));

@@ -1,4 +1,4 @@
-//! Bad days of two regions, after each of which all mail arrives.
+//! Faults of an installation with two regions. After each fault all mail must arrive.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pub(super) struct Fault {
     pub(super) holds_mail: bool,
 }
 
-/// The first one is part of each run.
+/// All faults. The first one is part of each run.
 pub(super) const FAULTS: [Fault; 6] = [
     Fault { name: "primary region cut off", begin: Installation::cut_off_south, holds_mail: true },
     Fault {

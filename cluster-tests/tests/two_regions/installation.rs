@@ -36,9 +36,9 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Starts everything. Where this is not allowed, prints that and returns `None`.
+    /// Starts everything. If the machine does not allow that, prints a notice and returns `None`.
     pub(super) fn start() -> Option<Self> {
-        // A network for tests of devices (RFC 2544), which has no hosts in the Internet.
+        // This range is reserved for benchmarks (RFC 2544), so it has no hosts in the Internet.
         let address = |place: usize| Ipv4Addr::new(198, 18, 1 + (place / 10) as u8, 1 + (place % 10) as u8);
         let places = [0, 1, 2, 9, 10, 11, 12, 19, 20];
         let router = match Router::start(&places.map(address)) {
@@ -74,7 +74,7 @@ impl Installation {
         between(&router.hosts()[..=NODES], &router.hosts()[NODES + 1..2 * NODES + 2]);
         north.join(&south);
 
-        // What operators are to publish.
+        // Use the DNS records that Sterna prints for operators to publish.
         let mut zone = wait_for("the names of all nodes", || {
             let zone = south.on(0, |node| node.cli(&["domain", "dns", DOMAIN]).stdout);
             (zone.matches(" MX ").count() == 2 * NODES).then_some(zone)
@@ -126,7 +126,8 @@ impl Installation {
         self.cut_off(std::slice::from_ref(host));
     }
 
-    /// Cuts the region `south` off from the other mail server alone, which then sends everything to the backup region.
+    /// Cuts only the link between the region `south` and the other mail server, which then sends everything
+    /// to the backup region.
     pub(super) fn hide_south(&self) {
         self.router.set(std::slice::from_ref(&self.outside), &self.south.hosts, Link::CUT);
     }
@@ -183,7 +184,8 @@ impl Installation {
         });
     }
 
-    /// Updates the cache of a mail program outside from the first node of a region. Returns the UIDs of new messages.
+    /// Updates the cache of a mail program that runs on the host `outside`, from the first node of a region.
+    /// Returns the UIDs of new messages.
     pub(super) fn synchronize(&self, program: &mut MailProgram, region: &Region) -> Vec<u32> {
         let (server, authority) = (region.hosts[0].address(), region.nodes[0].authority());
         self.outside.run(|| program.synchronize(server, authority))

@@ -41,7 +41,7 @@ impl MailProgram {
         }
         let next = self.messages.last_key_value().map_or(1, |(last, _)| last + 1);
         let fetched = command(&mut wire, &format!("UID FETCH {next}:* (UID ENVELOPE)"));
-        // The last message matches always (RFC 3501 §6.4.8).
+        // A range that ends with `*` always matches the last message (RFC 3501 §6.4.8), so filter by UID.
         let new: BTreeMap<_, _> =
             fetched.iter().filter_map(|line| message(line)).filter(|(uid, _)| *uid >= next).collect();
         let uids = new.keys().copied().collect();
@@ -88,7 +88,7 @@ fn range(text: &str) -> std::ops::RangeInclusive<u32> {
     number(first)..=number(last)
 }
 
-/// Returns UID and subject of a message of the load, or of another one whose subject is a single word.
+/// Returns UID and subject from a FETCH response; `None` unless the subject begins with `load `.
 fn message(line: &str) -> Option<(u32, String)> {
     let (uid, envelope) = line.split_once("(UID ")?.1.split_once(" ENVELOPE (")?;
     // The date comes before the subject; it may be NIL.

@@ -14,13 +14,13 @@ const BUCKET: &str = "sterna";
 
 pub(super) struct Region {
     pub(super) name: &'static str,
-    /// Those of the nodes.
+    /// The hosts of the nodes.
     pub(super) hosts: Vec<Host>,
     pub(super) nodes: Vec<TestServer>,
 }
 
 impl Region {
-    /// Prepares a node on each host. `options`: those of the node at this index.
+    /// Prepares a node on each host. `options` returns the options of the node at an index.
     pub(super) fn prepare(name: &'static str, hosts: &[Host], options: impl Fn(usize) -> Options) -> Self {
         let prepare = |(place, host): (usize, &Host)| {
             let mut options = options(place);
@@ -75,7 +75,7 @@ impl Region {
         self.on_all(|_, node| start_joined(node, &join));
     }
 
-    /// Returns how many messages its nodes hold as those of a backup region.
+    /// Returns the number of messages in the holding stores of the region's nodes.
     pub(super) fn held(&self) -> u64 {
         let held = |node: &TestServer| status(node)["backup"]["messages"]["entries"].as_u64();
         (0..self.nodes.len()).map(|place| self.on(place, held).expect("a number")).sum()
@@ -110,7 +110,7 @@ impl Bucket {
         self.server.endpoint()
     }
 
-    /// Returns the settings of a place for bodies that name this bucket.
+    /// Returns the lines of settings that select this bucket as the storage for bodies.
     pub(super) fn settings(&self) -> [String; 4] {
         [
             "store = \"s3\"".to_owned(),

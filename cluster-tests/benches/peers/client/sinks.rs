@@ -1,4 +1,4 @@
-//! Other mail servers: Postfix's `smtp-sink`, which drops what it accepts.
+//! Remote mail servers for outgoing mail: Postfix's `smtp-sink`, which discards what it accepts.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpStream};
@@ -33,7 +33,7 @@ impl Sinks {
     /// Returns how many messages have arrived.
     pub(crate) fn messages(&self) -> Result<u64> {
         let count = |number: usize| {
-            // It writes `sess=1 quit=1 mesg=1` and a carriage return after each change.
+            // `smtp-sink` writes `sess=1 quit=1 mesg=1` and a carriage return after each change of a counter.
             let counters = fs::read_to_string(self.folder.path().join(number.to_string()))?;
             let last = counters.rsplit("mesg=").next().unwrap_or_default();
             Ok(last.trim_matches(|letter: char| !letter.is_ascii_digit()).parse().unwrap_or(0))

@@ -22,7 +22,7 @@ impl Smtp {
         Self::greet(Wire::connect(port, None)?, false)
     }
 
-    /// Does the same from another address on loopback.
+    /// Connects from another loopback address and sends EHLO.
     pub(crate) fn connect_from(source: Ipv4Addr, port: u16) -> Result<Self> {
         Self::greet(Wire::connect_from(source, port)?, false)
     }
@@ -55,9 +55,9 @@ impl Smtp {
         self.send_from("sender@example.org", recipients, message)
     }
 
-    /// Does the same with this envelope sender.
+    /// As [`Self::send`], with this envelope sender.
     pub(crate) fn send_from(&mut self, sender: &str, recipients: &[String], message: &[u8]) -> Result<()> {
-        // Dovecot's LMTP service does not support the parameter.
+        // Dovecot's LMTP service does not support the SIZE parameter.
         let size = if self.is_lmtp { String::new() } else { format!(" SIZE={}", message.len()) };
         let mut head = format!("MAIL FROM:<{sender}>{size}\r\n");
         for recipient in recipients {

@@ -98,7 +98,7 @@ impl MessageGenerator {
         }
     }
 
-    /// Does the same with this address in the From field, because servers check it where accounts send.
+    /// As [`Self::write`], with this address in the From field. Servers check that field on submission.
     pub(crate) fn write_from(
         &self,
         sender: &str,

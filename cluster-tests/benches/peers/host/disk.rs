@@ -58,7 +58,8 @@ pub(crate) fn taken_octets(folder: &Path) -> u64 {
     entries.map(size).sum()
 }
 
-/// Drops the page cache, so that the next reads come from the disk. Returns `false` if the process may not.
+/// Drops the page cache, so that the next reads come from the disk. Returns `false` if the process lacks the
+/// permission.
 pub(crate) fn drop_caches() -> bool {
     rustix::fs::sync();
     fs::write("/proc/sys/vm/drop_caches", "3\n").is_ok()

@@ -24,7 +24,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Returns the greater of each share.
+    /// Returns the maximum of the two loads, field by field.
     pub(crate) fn worse(self, other: Self) -> Self {
         Self { others: self.others.max(other.others), stolen: self.stolen.max(other.stolen) }
     }
@@ -74,7 +74,7 @@ impl Meter {
     }
 }
 
-/// Returns the CPU seconds of this process, without its children: the servers are among them.
+/// Returns the CPU seconds of this process. Its children are excluded, because the servers are among them.
 fn own_seconds() -> f64 {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let rest = stat.rsplit_once(')').map_or("", |(_, rest)| rest);

@@ -1,5 +1,6 @@
-//! Wrong passwords from 10,000 networks, 500,000 an hour, while owners log in. All use IMAP with TLS, from addresses
-//! in 127.0.0.0/8, against a server of its own with the default settings.
+//! An attacker tries 500,000 wrong passwords an hour from 10,000 networks, while the owners of the accounts
+//! log in. All clients use IMAP with TLS, from addresses in 127.0.0.0/8. The scenario starts a separate
+//! server with the default settings.
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,13 +24,14 @@ const GUESS_INTERVAL: Duration = Duration::from_micros(7_200);
 const OWNER_INTERVAL: Duration = Duration::from_millis(100);
 /// An owner's program repeats a login after a temporary error, with this delay.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How often it tries.
+/// Maximum number of login attempts of an owner's program.
 const TRIES: usize = 100;
-/// Time after the first attempt of the last network until the queue of password checks has none of those any more.
+/// Time from the last network's first attempt until the first attempts of all networks have left the queue of
+/// password checks.
 const QUEUE_TIME: Duration = Duration::from_secs(10);
 
-/// What the server knows about an owner. Each logs in once during the attack, which costs a whole hash: no login is
-/// in the server's cache.
+/// What the server knows about an owner. Each owner logs in once during the attack. That login costs a full
+/// password hash, because it is not in the server's cache.
 #[derive(Clone, Copy, PartialEq)]
 enum Owner {
     /// Has logged in from the same address, before the server's restart.
@@ -64,7 +66,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             for number in 0..guesses {
                 pause((began + GUESS_INTERVAL * number as u32).saturating_duration_since(Instant::now()));
                 scope.spawn(move || {
-                    // Three of four try an account that exists.
+                    // Three of four guesses are for an account that exists.
                     let login = address(if number % 4 == 0 { owners + number } else { number / 4 % owners });
                     let answer =
                         log_in(server, network(number % networks), &login, &format!("guess {number}"));
@@ -83,7 +85,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         (waits, attack.join())
     });
     let took = took.ok().context("the attack has failed")?;
-    // The server that is measured is not the one of the context, so its load is unknown.
+    // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
     let mut record = |key, value| stage.book.record(key, stage.server.name(), value, None);
     record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
     record("attack-locked", waits.iter().filter(|wait| wait.is_none()).count() as f64);
@@ -103,8 +105,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Starts the server, and logs each owner in once. That replaces the cheap hash by one of the default cost, for which
-/// the cache has no entry.
+/// Starts the server, and logs each owner in once. The login replaces the cheap password hash by one of the
+/// default cost, for which the cache has no entry.
 fn prepare(owners: usize) -> Result<TestServer> {
     raise_descriptors();
     let options = Options { log_filter: Some("info".into()), ..Options::default() };
@@ -122,7 +124,8 @@ fn prepare(owners: usize) -> Result<TestServer> {
     Ok(server)
 }
 
-/// Returns whether the owner gets in. A lock, or any answer but a temporary error, ends the attempts.
+/// Returns whether the owner's login succeeds. Retries only after a temporary error; a lockout or any other
+/// answer ends the attempts.
 fn log_in_as_owner(server: &TestServer, user: usize) -> bool {
     let from = if kind(user) == Owner::Known { home(user) } else { network(30_000 + user) };
     for _ in 0..TRIES {

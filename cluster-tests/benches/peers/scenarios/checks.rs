@@ -1,5 +1,5 @@
-//! Incoming mail that SPF, DKIM and DMARC confirm, with their DNS records cached, and the same mail from a client that is
-//! not checked.
+//! Compares incoming mail that passes SPF, DKIM and DMARC, with the DNS records cached, against the same mail
+//! from a client that is exempt from the checks.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -18,11 +18,11 @@ use crate::client::workers::run_workers;
 
 /// Connections that send at the same time.
 const CONNECTIONS: usize = 64;
-/// Recipients in turn.
+/// Accounts that receive the messages in turn.
 const ACCOUNTS: usize = 32;
 const OCTETS: usize = 4_096;
-/// Each load lasts this many times longer than others. Indexing and packing start every few seconds, and must be part
-/// of both loads.
+/// Factor by which the runs here are longer than those of other groups. Indexing and packing start every few
+/// seconds, and must be part of both the checked and the unchecked run.
 const LONGER: u32 = 5;
 /// The client whose mail is not checked.
 const UNCHECKED: Ipv4Addr = Ipv4Addr::new(127, 220, 0, 1);
@@ -53,7 +53,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     deliver(&server, Ipv4Addr::LOCALHOST, &message, Duration::from_millis(200))?;
     stage.runs(|stage| {
         for (key, client) in [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)] {
-            // Neither load pays for indexing and packing the mail of the one before.
+            // Wait, so that this run does not pay for indexing and packing the mail of the previous run.
             stage.settle_processes(&[server.pid()]);
             let before = count()?;
             let (sent, rate) = deliver(&server, client, &message, stage.time() * LONGER)?;
@@ -62,14 +62,14 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             if filed != sent {
                 bail!("{key}: {sent} messages were accepted, but {filed} are in INBOX");
             }
-            // The server that is measured is not the one of the context, so its load is unknown.
+            // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
             stage.book.record(key, stage.server.name(), rate, None);
         }
         Ok(())
     })
 }
 
-/// Adds the DNS records of the server's domain, by which its mail passes all checks.
+/// Adds the DNS records of the server's domain, so that mail from that domain passes all checks.
 fn publish(server: &TestServer, names: &NameServer) -> Result<()> {
     names.add_text(DOMAIN, "v=spf1 ip4:127.0.0.0/8 -all");
     names.add_text(&format!("_dmarc.{DOMAIN}"), "v=DMARC1; p=reject");
@@ -84,7 +84,7 @@ fn publish(server: &TestServer, names: &NameServer) -> Result<()> {
     if keys.is_empty() { bail!("the domain has no DKIM key: {records}") } else { Ok(()) }
 }
 
-/// Returns a message as the server signs it for others.
+/// Returns a message with the DKIM signatures that the server adds to outgoing mail.
 fn signed_message(stage: &BenchContext<'_>, server: &TestServer, sink: &Sink) -> Result<Vec<u8>> {
     let sender = address("user0");
     let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: "friend@far.test", number: 1 };
@@ -98,7 +98,8 @@ fn signed_message(stage: &BenchContext<'_>, server: &TestServer, sink: &Sink) ->
     Ok(arrived[signed..].replace("\r\n", "\n").replace('\n', "\r\n").into_bytes())
 }
 
-/// Sends the message from this address for some time. Returns how often, and the rate per second.
+/// Sends the message repeatedly from the address `client`, for the duration `time`. Returns the number of
+/// messages sent, and the rate per second.
 fn deliver(server: &TestServer, client: Ipv4Addr, message: &[u8], time: Duration) -> Result<(u64, f64)> {
     let connect = |_| Smtp::connect_from(client, server.port(Service::Mx));
     let senders = (0..CONNECTIONS).map(connect).collect::<Result<Vec<_>>>()?;

@@ -15,7 +15,7 @@ use crate::host::process::written_octets;
 const SMALL: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 4_096, connections: 64 };
 const LARGE: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 20_000, connections: 64 };
 
-/// Users whose messages are read. All of these fit into the cache.
+/// Number of users whose messages are read. All their messages fit into the cache.
 const READ: usize = 5;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
@@ -26,7 +26,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         stage.server.restart()?;
         stage.settle();
         read(stage, &users[..READ], Some("cluster-read-first"))?;
-        // A single server caches the bodies of a long FETCH when they are read again.
+        // A single server caches the bodies of a long FETCH only when they are read a second time.
         read(stage, &users[..READ], None)?;
         read(stage, &users[..READ], Some("cluster-read-again"))
     })

@@ -39,8 +39,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Changes the account's name on one node. Returns the milliseconds until all nodes reported that they apply
-/// it.
+/// Changes the account's name on one node. Returns the milliseconds until all nodes reported that they had
+/// applied the change.
 fn rename(node: &TestServer, name: &str, nodes: usize) -> Result<f64> {
     let changed = node.cli(&["account", "set", &address(LARGE_USER), "--name", name, "--json"]).stdout;
     let in_force = serde_json::from_str::<Value>(&changed)?["in_force"].take();

@@ -1,5 +1,5 @@
-//! Ten TLS connections in IDLE for each user, while a hundred messages arrive in a second: memory, and the time until all
-//! sessions of a user are notified.
+//! Each user has ten TLS connections in IDLE, while a hundred messages arrive per second. Measures memory,
+//! and the time until all sessions of a user are notified.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use crate::server::address;
 
 const SESSIONS_PER_USER: usize = 10;
 const GAP: Duration = Duration::from_millis(10);
-/// Enough that a slow commit does not lower the rate.
+/// Connections that send messages. There are enough that a slow commit does not lower the rate.
 const SENDERS: usize = 8;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
@@ -69,7 +69,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Returns when the last of a user's sessions has heard of a new message.
+/// Waits until all sessions of a user have been notified of a new message, and returns that time.
 fn watch(sessions: &mut [(Imap, u64)]) -> Result<Instant> {
     for (session, known) in sessions {
         *known = session.await_more_than(*known)?;

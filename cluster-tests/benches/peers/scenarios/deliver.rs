@@ -67,8 +67,8 @@ pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: Deliver
     Ok(Delivered { messages, octets, accepted_s, visible_s })
 }
 
-/// Sends messages for the duration `time`. Returns the number of messages for each user, the octets of all,
-/// and when the last one was accepted.
+/// Sends messages for the duration `time`. Returns the number of messages for each user, their total size in
+/// octets, and when the last message was accepted.
 fn send(
     stage: &BenchContext<'_>,
     mut sender: Smtp,
@@ -79,7 +79,7 @@ fn send(
     let deadline = Instant::now() + time;
     let mut random = random(number as u64);
     let (mut sent, mut octets, mut message) = (vec![0; users.len()], 0, Vec::new());
-    // Each connection begins with another user, so that they do not all deliver to the same mailbox.
+    // Each connection begins with a different user, so that they do not all deliver to the same mailbox.
     let mut turn = number * users.len() / parcel.connections;
     while Instant::now() < deadline {
         let place = turn % users.len();

@@ -21,7 +21,7 @@ use crate::server::{PASSWORD, PASSWORD_HASH};
 
 /// Accounts in one call of `sterna account import`.
 const IMPORTED_TOGETHER: usize = 50_000;
-/// Existing addresses that one run looks up, and as many unknown ones.
+/// Number of existing addresses that one run looks up. It looks up the same number of unknown ones.
 const LOOKUPS: usize = 20_000;
 /// Recipients in one transaction. The setting `smtp.recipients` limits them.
 const ENVELOPE: usize = 500;
@@ -66,7 +66,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
 fn console(stage: &mut BenchContext<'_>) -> Result<()> {
     let server = stage.server.nodes().into_iter().next().context("only Sterna has a console")?;
     server.cli(&["account", "role", &name(0), "--whole-server"]);
-    // The login leads to the queue, which reads no accounts.
+    // The login leads to the queue page, which reads no accounts.
     let url = format!("http://127.0.0.1:{}/#/queue", server.port(Service::Http));
     let browser = Browser::start();
     let meter = stage.meter();

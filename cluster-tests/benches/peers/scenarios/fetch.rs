@@ -23,7 +23,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         session.command(&format!("FETCH 1:* {FLAGS}"))?;
     }
     session.command(&format!("FETCH 1:* {ENVELOPES}"))?;
-    // Sterna caches the bodies of a long FETCH when they are read again.
+    // Fetch twice, because Sterna caches the bodies of a long FETCH only when they are read a second time.
     for _ in 0..2 {
         session.command(&format!("FETCH 1:* {BODIES}"))?;
     }

@@ -1,4 +1,4 @@
-//! A million messages in one folder: the time of commands for all of them, and the memory that each takes.
+//! A million messages in one folder. Measures the time and memory of commands that affect all of them.
 
 use std::time::Instant;
 
@@ -11,7 +11,8 @@ use crate::client::imap::Imap;
 
 const SELECT: &str = "SELECT Huge";
 
-/// Keys of time and memory, and the command. SEARCH finds all messages, so that its response is the longest.
+/// For each command: the key of its time figure, the key of its memory figure, and its text. SEARCH matches
+/// all messages, to get the longest possible response.
 const COMMANDS: [(&str, &str, &str); 5] = [
     ("folder-select", "folder-select-memory", SELECT),
     ("folder-flags", "folder-flags-memory", "FETCH 1:* (UID FLAGS)"),
@@ -39,7 +40,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Measures a command after a restart, so that it finds no cache and no freed memory of the one before.
+/// Measures a command after a restart, so that it cannot reuse caches or freed memory of the previous
+/// command.
 fn measure_command(
     stage: &mut BenchContext<'_>,
     (time, memory, command): (&'static str, &'static str, &str),

@@ -21,8 +21,8 @@ pub(crate) struct Group {
 
 const BOTH: &[&str] = &["maildir", "sdbox", "sterna"];
 
-/// All groups, in the order in which they are measured. `rss` measures memory after the loads since the last
-/// restart, which is in `cluster`.
+/// All groups, in the order in which they are measured. The group `rss` measures the memory after all loads
+/// since the last restart; that restart happens in the group `cluster`.
 pub(crate) const GROUPS: [Group; 20] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "sterna"], memory::measure),

@@ -29,7 +29,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let meter = stage.meter();
     let shift = run_workers(senders, |number, mut sender| {
         let (mut random, mut message) = (random(number as u64), Vec::new());
-        // In each round, every connection delivers to other mailboxes.
+        // In each round, every connection moves on to a different set of mailboxes.
         let groups: Vec<Vec<usize>> =
             (0..users).collect::<Vec<_>>().chunks(RECIPIENTS).map(<[usize]>::to_vec).collect();
         for round in 0..each {

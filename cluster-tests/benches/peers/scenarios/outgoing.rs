@@ -1,5 +1,6 @@
-//! Mail to 100 other servers, each an `smtp-sink`, from the first octet that a client sends until the last message has
-//! arrived. Sterna and Postfix get it from a client on this machine.
+//! Mail to 100 other servers, each an `smtp-sink`. The time is measured from the first octet that a client
+//! sends until the last message has arrived. Sterna and Postfix receive the mail from a client on this
+//! machine.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -59,7 +60,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     }
 }
 
-/// Measures one run. `arrived` is the number of messages at the sinks before it.
+/// Measures one run. `arrived` is the number of messages that the sinks had received before the run.
 fn measure_run(
     stage: &mut BenchContext<'_>,
     connect: &dyn Fn() -> Result<Smtp>,
@@ -91,7 +92,7 @@ fn measure_run(
         pause(Duration::from_millis(10));
     }
     let took = sent.began.elapsed().as_secs_f64();
-    // The server that is measured is not the one of the context, so its load is unknown.
+    // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
     stage.book.record("outgoing", stage.server.name(), messages as f64 / took, None);
     Ok(())
 }

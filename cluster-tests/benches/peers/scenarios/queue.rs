@@ -18,7 +18,7 @@ const BATCH: usize = 500;
 const PAYLOAD: usize = 400;
 /// Entries that are taken.
 const TAKEN: usize = 5_000;
-/// One entry in so many is due. The others wait for their next attempt.
+/// One in this many entries is due. The others wait for their next attempt.
 const DUE_SHARE: usize = 10;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
@@ -42,7 +42,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             let claims = queue.claim_due(queue.now(), 1).await?;
             waits.push(began.elapsed().as_secs_f64() * 1_000.0);
             let [claim] = claims.as_slice() else { bail!("{} entries were taken, not one", claims.len()) };
-            // As after a delivery.
+            // Remove the entry, as the worker does after a delivery.
             queue.remove(claim).await?;
         }
         let load = meter.read();
@@ -62,7 +62,7 @@ async fn fill(database: &Database, queue: &Queue, total: usize) -> Result<()> {
     let (now, payload) = (queue.now(), Bytes::from(vec![b'x'; PAYLOAD]));
     for first in (0..total).step_by(BATCH) {
         let entries = (first..(first + BATCH).min(total)).map(|number| {
-            // Ids of the same millisecond would not all differ.
+            // Each entry gets its own millisecond, because ids created in the same millisecond could collide.
             let accepted = Timestamp::from_millis(now.as_millis() - (total - number) as i64);
             let entry = Entry::new(QueueId::new(accepted), now, (BodyId::random(), 4096), payload.clone());
             let later = Duration::from_secs(3600 + (number % 10_000) as u64);

@@ -45,7 +45,8 @@ fn one_by_one(stage: &mut BenchContext<'_>, connections: usize, key: &'static st
             }
         }
         let ended = Instant::now();
-        // Not checked with several connections: if two make the same change, only the first has an effect.
+        // The count is checked only with a single connection: if two connections make the same change, only
+        // the first one has an effect.
         if connections == 1 && session.fetched - before < stored {
             bail!("{stored} changes had only {} FETCH responses", session.fetched - before);
         }

@@ -45,7 +45,7 @@ pub(crate) trait Server: Sync {
         None
     }
 
-    /// Returns the processes that the benchmark started. All others of the server are their descendants.
+    /// Returns the processes that the benchmark started. The server's other processes are their descendants.
     fn roots(&self) -> Vec<u32>;
 
     /// Returns those of [`Server::roots`] that serve IMAP.
@@ -57,7 +57,8 @@ pub(crate) trait Server: Sync {
     /// Returns the server's data folder.
     fn data(&self) -> &Path;
 
-    /// Returns how long after a load the server has begun all deferred work, such as packing bodies.
+    /// Returns the time after a load by which the server has begun all its deferred work, such as packing
+    /// bodies.
     fn deferred_work(&self) -> Duration;
 
     /// Shuts the server down and starts it again. Returns the time from the start until it was ready.

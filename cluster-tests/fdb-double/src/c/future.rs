@@ -57,7 +57,8 @@ unsafe extern "C" fn fdb_future_set_callback(
     0
 }
 
-/// Reads a result. It does not move while the future exists, so `read` may pass pointers into it to C.
+/// Reads a future's result. The result does not move while the future exists, so `read` may give C pointers
+/// into it.
 ///
 /// # Safety
 /// `future` must be a future's handle.
@@ -151,8 +152,8 @@ unsafe extern "C" fn fdb_future_get_keyvalue_array(
     unsafe { with(future, read) }
 }
 
-// No future of the double has these types of result: the functions that would create one fail with
-// `unsupported_operation`.
+// No future of the double has a result of the following types, because the functions that would create such a
+// future fail with `unsupported_operation`.
 
 #[unsafe(no_mangle)]
 extern "C" fn fdb_future_get_key_array(_: Handle, _: *mut *const c_void, _: *mut c_int) -> Code {

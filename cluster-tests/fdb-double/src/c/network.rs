@@ -66,7 +66,8 @@ unsafe extern "C" {
     fn atexit(function: extern "C" fn()) -> c_int;
 }
 
-/// The real library destroys objects then that its network thread uses.
+/// Aborts if the network thread still runs at exit. At that point the real library destroys objects that its
+/// network thread uses.
 extern "C" fn check_network_is_over() {
     if !network::is_over() {
         std::process::abort();

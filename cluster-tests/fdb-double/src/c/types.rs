@@ -76,7 +76,7 @@ unsafe impl Send for RawPair {}
 unsafe impl Sync for RawPair {}
 
 impl RawPair {
-    /// Points to both. Valid as long as their octets do not move.
+    /// Creates a pair that points to `key` and `value`. It is valid as long as their octets do not move.
     pub(crate) fn new(key: &[u8], value: &[u8]) -> Self {
         let length = |octets: &[u8]| c_int::try_from(octets.len()).expect("a bounded length");
         Self {

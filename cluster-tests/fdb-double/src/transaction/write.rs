@@ -125,7 +125,8 @@ fn check_range(state: &State, begin: &[u8], end: &[u8]) -> Result<(), Code> {
     if outside { Err(errors::KEY_OUTSIDE_LEGAL_RANGE) } else { Ok(()) }
 }
 
-/// Shortens the border of a range to one octet more than the longest key, which selects the same keys.
+/// Truncates a range boundary to one octet more than the longest key. The truncated boundary selects the same
+/// keys.
 fn cut(mut key: Vec<u8>) -> Vec<u8> {
     key.truncate(KEY_OCTETS + 1);
     key

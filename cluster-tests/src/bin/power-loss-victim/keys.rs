@@ -148,7 +148,7 @@ impl Content {
         left_behind.sort();
         stamped.sort();
         ensure!(left_behind == stamped, "{} versions, due are {}", left_behind.len(), stamped.len());
-        // With values in the log, the store's own maintenance uses versions too.
+        // With long values in the log, the store's own maintenance also commits, so gaps are allowed.
         let has_gap = versions.windows(2).any(|two| two[1] != two[0] + 1);
         ensure!(self.has_long_values || !has_gap, "versions are no prefix: {versions:?}");
         Ok(counts)

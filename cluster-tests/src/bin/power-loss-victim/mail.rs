@@ -46,7 +46,8 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     let stores = loop {
         match Stores::open(&task, &database).await {
             Ok(stores) => break stores,
-            // The store's own maintenance commits too, and versions expire quickly here.
+            // The store's own maintenance also commits, and versions expire quickly here, so the check may
+            // need a retry.
             Err(error) if error.downcast_ref().is_some_and(Error::is_retryable) => {}
             Err(error) => return Err(error),
         }
@@ -70,7 +71,8 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     Ok(())
 }
 
-/// Reports an error, unless it only requires a retry: the machine is slow, and versions expire quickly here.
+/// Reports an error, unless it is retryable. Such errors are expected on a slow machine, because versions
+/// expire quickly here.
 fn complain(number: u64, error: &Error) {
     if !error.is_retryable() && !matches!(error, Error::Overloaded(_)) {
         say(&format!("failed {number} {error:?}"));

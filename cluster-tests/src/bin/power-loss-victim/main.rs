@@ -37,8 +37,8 @@ struct Task {
 }
 
 impl Task {
-    /// Returns the engine's settings, so small that flushes, compactions and new log files happen every few
-    /// commits.
+    /// Returns the engine's settings. Its sizes are so small that flushes, compactions and new log files
+    /// happen every few commits.
     fn engine(&self) -> LocalConfig {
         let pick = |shift: u32, from: [u64; 4]| from[(self.seed >> shift) as usize % 4];
         LocalConfig {
