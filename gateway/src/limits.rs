@@ -185,6 +185,8 @@ pub const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
 pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Maximum accounts with a password hint, about 80 octets each; beyond it, the oldest is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
+/// Unsuccessful attempts after which a source's passwords are no longer compared with the SCRAM keys to rank them.
+pub const SCREENED_ATTEMPTS: usize = 5;
 /// Timeout for reading an account's stored logins while password checks wait. After a timeout the source is
 /// treated as unknown.
 pub const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);

@@ -1,5 +1,6 @@
 //! Verifies credentials: checks the throttle, then the cache of successful logins, then hashes the password.
 
+mod priority;
 mod scram_login;
 mod token_login;
 
@@ -390,28 +391,14 @@ impl Shared {
         AttemptKeys { login_source, sources, fingerprint, hint: None }
     }
 
-    /// Returns the priority of this password check among the checks that wait for a thread.
-    async fn priority(&self, claim: &LoginAttempt) -> CheckPriority {
-        let (is_known, rank) = {
-            let (mut throttle, now) = (self.throttle.lock(), Instant::now());
-            (throttle.is_known(claim.attempt, now), throttle.rank(claim.attempt, now))
-        };
-        // The throttle knows only the logins on this node since it started, so under load the stored logins
-        // are checked too.
-        let is_known = match &claim.account {
-            Some(account) if !is_known && self.passwords.is_contended() => {
-                self.recent_logins.has_source(account.id, claim.source).await
-            }
-            _ => is_known,
-        };
-        if is_known { CheckPriority::High } else { CheckPriority::Low(rank) }
-    }
-
     /// Verifies the password and counts the result. Identical attempts at the same time share one
     /// verification.
     async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
         let check = async {
-            let asker = self.priority(claim).await;
+            let Some(asker) = Box::pin(self.priority(claim)).await else {
+                self.finish(claim.attempt, Verification::Evicted);
+                return Err(LoginError::Unavailable);
+            };
             let (outcome, result) = match Box::pin(self.find_password(claim, asker)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),

@@ -166,8 +166,9 @@ impl PasswordPool {
         &self,
         prepared: Secret<String>,
         salt: [u8; 16],
+        priority: CheckPriority,
     ) -> Result<ScramVerifier, PasswordError> {
-        self.run(CheckPriority::High, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
+        self.run(priority, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
     }
 
     /// Returns whether the hash should be replaced at the next login: another server has made it, or it costs
@@ -249,8 +250,9 @@ fn dummy_hash(params: &Params) -> Result<String, PasswordError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::login::ranked_slots::Likelihood;
 
-    const LOW: CheckPriority = CheckPriority::Low(Rank { is_unlikely: true, failures: 0 });
+    const LOW: CheckPriority = CheckPriority::Low(Rank { likelihood: Likelihood::Unlikely, failures: 0 });
 
     fn cheap() -> PasswordPool {
         PasswordPool::new(HashCost { memory_kib: 64, passes: 1 }, 2).expect("valid costs")

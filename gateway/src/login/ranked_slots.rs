@@ -9,10 +9,21 @@ use tokio::sync::oneshot;
 /// Place of a password check among those that wait. The lowest rank is served first, and evicted last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// True unless a matching password hint suggests that the password is correct.
-    pub(super) is_unlikely: bool,
+    pub(super) likelihood: Likelihood,
     /// Number of other recent attempts from the source that did not succeed.
     pub(super) failures: usize,
+}
+
+/// What the node knows about a password before it computes the hash.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Likelihood {
+    /// The password matches the account's hint or its SCRAM keys.
+    #[default]
+    Likely,
+    /// The password waits to be compared with the SCRAM keys.
+    Unscreened,
+    /// Nothing suggests that the password is right.
+    Unlikely,
 }
 
 /// A fixed number of slots, and the callers that wait for one.
@@ -93,7 +104,7 @@ mod tests {
     #[tokio::test]
     async fn full_queue_evicts_highest_rank() {
         let slots = RankedSlots::new(1, 3);
-        let acquire = |failures| Box::pin(slots.acquire(Rank { is_unlikely: true, failures }));
+        let acquire = |failures| Box::pin(slots.acquire(Rank { likelihood: Likelihood::Unlikely, failures }));
         let held = acquire(9).await.expect("free");
         let [mut evicted, mut second, mut cancelled, mut first] = [2, 1, 0, 0].map(acquire);
         for waiting in [&mut evicted, &mut second, &mut cancelled, &mut first] {

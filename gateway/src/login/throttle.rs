@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use smallvec::SmallVec;
 
-use super::ranked_slots::Rank;
+use super::ranked_slots::{Likelihood, Rank};
 use crate::limits;
 
 /// Keyed hash of a login and source, or of a source.
@@ -145,7 +145,7 @@ impl Throttle {
         // Evicted attempts never lock a source. Without this limit, a source could therefore test any number
         // of logins against their hints.
         let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
-        Rank { is_unlikely: !is_likely, failures }
+        Rank { likelihood: if is_likely { Likelihood::Likely } else { Likelihood::Unlikely }, failures }
     }
 
     /// Returns the number of (login, source) pairs with failures.
@@ -497,7 +497,8 @@ mod tests {
     #[test]
     fn last_right_password_ranks_first_from_new_sources() {
         let (mut throttle, now) = (Throttle::new(), Instant::now());
-        let mut is_likely = |attempt, outcome| !run(&mut throttle, attempt, outcome, now).is_unlikely;
+        let mut is_likely =
+            |attempt, outcome| run(&mut throttle, attempt, outcome, now).likelihood == Likelihood::Likely;
         assert!(!is_likely(attempt(1, 1, 7), Verification::Right));
         assert!(!is_likely(attempt(1, 2, 8), Verification::Wrong));
         assert!(is_likely(attempt(1, 2, 7), Verification::Right));
@@ -517,6 +518,7 @@ mod tests {
         for login in 1..=limits::SOURCE_FAILURES as u64 {
             run(&mut throttle, attempt(login, 3, 0), Verification::Evicted, now);
         }
-        assert!(run(&mut throttle, attempt(0, 3, 7), Verification::Evicted, now).is_unlikely);
+        let rank = run(&mut throttle, attempt(0, 3, 7), Verification::Evicted, now);
+        assert_eq!(rank.likelihood, Likelihood::Unlikely);
     }
 }
