@@ -12,8 +12,10 @@ mod context;
 mod driver;
 pub mod response;
 pub mod session;
+mod warm_up;
 
 pub use columns::ColumnCache;
 pub use config::ImapConfig;
 pub use context::ImapContext;
 pub use driver::serve;
+pub use warm_up::warm_up;

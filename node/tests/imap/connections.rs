@@ -283,3 +283,20 @@ async fn set_of_ten_thousand_items_is_accepted() {
         assert_eq!(client.line().await.as_deref(), Some(expected));
     }
 }
+
+#[tokio::test]
+async fn warm_up_leaves_messages_recent() {
+    let node = Node::start(&Setting::default()).await;
+    node.file("INBOX", Flags::default(), large_message(100)).await;
+    assert!(sterna_node::imap::warm_up(&node.context).await);
+    let mut client = node.connect().await;
+    client.log_in(false).await;
+    client.send(b"s SELECT INBOX\r\n").await;
+    let recent = loop {
+        let line = client.line().await.expect("an answer");
+        if line.ends_with(" RECENT") {
+            break line;
+        }
+    };
+    assert_eq!(recent, "* 1 RECENT");
+}

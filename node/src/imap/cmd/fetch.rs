@@ -109,10 +109,14 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
     let known = Arc::clone(&call.session.selected().client_view);
     let source = MessageLoader { context: call.context, account: call.account(), mailbox: call.mailbox() };
     let ahead = if plan.octets { source.room_ahead(uids.len()) } else { None };
+    if ahead.is_some() {
+        call.out.begin_large_writes();
+    }
     for run in runs(&known, &uids) {
         let refused = from_store(call, &plan, source, ahead.as_ref(), &run).await?;
         failure = failure.or(refused);
     }
+    call.out.end_large_writes().await?;
     match failure {
         Some(status) => Err(status.into()),
         None => Ok(StatusResponse::ok("FETCH completed")),

@@ -10,8 +10,11 @@ use crate::limits;
 
 /// Buffered writer to the client.
 pub(crate) struct Output<'c> {
-    connection: &'c mut Connection,
+    /// `None` if the responses are discarded.
+    connection: Option<&'c mut Connection>,
     timeout: Duration,
+    /// The buffer is sent when it has this many octets.
+    write_octets: usize,
     /// Octets not sent yet.
     pub buffer: &'c mut Vec<u8>,
 }
@@ -20,34 +23,56 @@ impl<'c> Output<'c> {
     /// Writes the contents of `buffer` to `connection`. A write fails if the client accepts nothing for
     /// `timeout`.
     pub(crate) fn new(connection: &'c mut Connection, buffer: &'c mut Vec<u8>, timeout: Duration) -> Self {
-        Self { connection, timeout, buffer }
+        Self { connection: Some(connection), timeout, ..Self::discarding(buffer) }
+    }
+
+    /// Returns a writer for a command that has no client.
+    pub(crate) fn discarding(buffer: &'c mut Vec<u8>) -> Self {
+        Self { connection: None, timeout: Duration::ZERO, write_octets: limits::IMAP_OUTPUT_OCTETS, buffer }
+    }
+
+    /// Switches to fewer and larger writes. The caller must hold memory from the node's budget until
+    /// [`Self::end_large_writes`], so that stalled clients cannot keep many large buffers.
+    pub(crate) fn begin_large_writes(&mut self) {
+        self.write_octets = limits::IMAP_BULK_OUTPUT_OCTETS;
+    }
+
+    /// Returns to the usual size of writes and of the buffer.
+    pub(crate) async fn end_large_writes(&mut self) -> io::Result<()> {
+        self.write_octets = limits::IMAP_OUTPUT_OCTETS;
+        self.drain().await?;
+        self.buffer.shrink_to(self.write_octets * 2);
+        Ok(())
     }
 
     /// Sends the buffer if it is large enough. Call it between responses, or between the pieces of a large
     /// one.
     pub(crate) async fn drain(&mut self) -> io::Result<()> {
-        if self.buffer.len() >= limits::IMAP_OUTPUT_OCTETS { self.flush().await } else { Ok(()) }
+        if self.buffer.len() >= self.write_octets { self.flush().await } else { Ok(()) }
     }
 
     /// Sends the whole buffer.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
-        if self.buffer.is_empty() {
-            return Ok(());
-        }
-        let sent = self.connection.write(self.buffer, self.timeout).await;
+        let sent = match &mut self.connection {
+            Some(connection) if !self.buffer.is_empty() => connection.write(self.buffer, self.timeout).await,
+            _ => Ok(()),
+        };
         self.buffer.clear();
         // One large literal must not leave a large buffer behind.
-        self.buffer.shrink_to(limits::IMAP_OUTPUT_OCTETS * 2);
+        self.buffer.shrink_to(self.write_octets * 2);
         sent
     }
 
     /// Sends a large piece without copying it; a small one is added to the buffer.
     pub(crate) async fn send(&mut self, octets: &[u8]) -> io::Result<()> {
-        if self.buffer.len() + octets.len() < limits::IMAP_OUTPUT_OCTETS {
+        if octets.len() < limits::IMAP_OUTPUT_OCTETS {
             self.buffer.extend_from_slice(octets);
-            return Ok(());
+            return self.drain().await;
         }
         self.flush().await?;
-        self.connection.write(octets, self.timeout).await
+        match &mut self.connection {
+            Some(connection) => connection.write(octets, self.timeout).await,
+            None => Ok(()),
+        }
     }
 }

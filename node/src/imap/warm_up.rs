@@ -1,0 +1,26 @@
+//! Opens one mailbox when the node starts.
+//!
+//! The system loads the program's code from the disk at its first use. Without this module, the first SELECT after a
+//! start spends most of its time on some twenty such page faults.
+
+use std::sync::Arc;
+
+use super::cmd::context::CommandContext;
+use super::cmd::dispatch;
+use super::codec::parse;
+use super::context::ImapContext;
+use super::driver::Output;
+use super::session::Session;
+
+/// Runs `EXAMINE INBOX` for the oldest account and discards the responses. This changes nothing, and is neither logged
+/// nor counted as a login. Returns whether the mailbox was opened.
+pub async fn warm_up(context: &ImapContext) -> bool {
+    let accounts = context.directory.accounts_by_id(None, 1).await;
+    let Some(account) = accounts.ok().and_then(|mut accounts| accounts.pop()) else { return false };
+    let Ok(command) = parse::command(b"a EXAMINE INBOX\r\n").command else { return false };
+    let mut session = Session { account: Some(Arc::new(account)), ..Session::default() };
+    let mut buffer = Vec::new();
+    let out = Output::discarding(&mut buffer);
+    let mut call = CommandContext { session: &mut session, context, out, tag: "a" };
+    Box::pin(dispatch::run(&mut call, command)).await.is_ok()
+}
