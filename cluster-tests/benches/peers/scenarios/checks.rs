@@ -51,8 +51,11 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let mut count = || readers.iter_mut().map(|reader| reader.count("INBOX")).sum::<Result<u64>>();
     // Fills the caches.
     deliver(&server, Ipv4Addr::LOCALHOST, &message, Duration::from_millis(200))?;
+    let mut loads = [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)];
     stage.runs(|stage| {
-        for (key, client) in [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)] {
+        // The order alternates, because a load is slower the more mail the store already has.
+        loads.reverse();
+        for (key, client) in loads {
             // Wait, so that this run does not pay for indexing and packing the mail of the previous run.
             stage.settle_processes(&[server.pid()]);
             let before = count()?;
