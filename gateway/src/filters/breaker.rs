@@ -1,5 +1,5 @@
 //! Circuit breaker of a filter. After several consecutive failures the filter is skipped, until it has
-//! scanned a test message successfully.
+//! scanned a test message successfully. A milter is tested with a real message, and any decision counts.
 
 use std::time::Instant;
 

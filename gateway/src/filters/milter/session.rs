@@ -220,6 +220,7 @@ impl Milter {
             let data: [&[u8]; 2] = [client.helo_name.as_bytes(), b"\0"];
             response = connection.tell(Stage::Helo, facts.as_ref().map_or(&[], |facts| facts), &data).await?;
         }
+        self.note_decision(&response);
         match response {
             Response::Continue => Ok(Link::Open { connection, message: MessageState::Open }),
             Response::Accept => Ok(Link::Exempt),
@@ -237,7 +238,7 @@ impl Milter {
         data: &[u8],
     ) -> Result<(), Reply> {
         let Link::Open { connection, message: state @ MessageState::Open } = link else { return Ok(()) };
-        match connection.tell(stage, facts, &[data]).await {
+        match connection.tell(stage, facts, &[data]).await.inspect(|response| self.note_decision(response)) {
             Ok(Response::Continue) => Ok(()),
             Ok(Response::Accept) => {
                 *state = MessageState::Accepted;
@@ -269,7 +270,7 @@ impl Milter {
         let judge = judge(connection, id, message, memory);
         let judged = timeout(limits::MILTER_MESSAGE_TIMEOUT, judge).await;
         let judged = judged.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        let (edits, mut changes) = match judged {
+        let (edits, mut changes) = match judged.inspect(|(response, ..)| self.note_decision(response)) {
             Ok((Response::Refuse(reply), ..)) => {
                 *state = MessageState::None;
                 return Err(reply);
@@ -282,6 +283,7 @@ impl Milter {
             Ok((response, ..)) => return self.failed(link, &unexpected(&response)),
             Err(error) => return self.failed(link, &error),
         };
+        // At the end of the message, `Continue` is a decision too.
         self.breaker.succeeded();
         result.envelope.append(&mut changes.envelope);
         result.quarantine = result.quarantine.take().or(changes.quarantine);
@@ -290,6 +292,14 @@ impl Milter {
             memory.shrink_to(message.capacity());
         }
         Ok(())
+    }
+
+    /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message is
+    /// none: the breaker must also open for a milter that fails only on the content.
+    fn note_decision(&self, response: &Response) {
+        if matches!(response, Response::Accept | Response::Discard | Response::Refuse(_)) {
+            self.breaker.succeeded();
+        }
     }
 
     /// Records a failure. Depending on the `unavailable` setting, mail is then accepted without this milter
@@ -358,4 +368,76 @@ async fn reserve(memory: &mut Reservation, octets: usize) -> io::Result<()> {
 
 fn unexpected(response: &Response) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response {response:?}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::net::MemoryBudget;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// Serves one connection. Answers the command `stage` with `answer`, and other stages with `Continue`.
+    async fn serve(listener: TcpListener, stage: u8, answer: [u8; 1]) -> io::Result<()> {
+        let (mut stream, _) = listener.accept().await?;
+        loop {
+            let mut packet = vec![0; stream.read_u32().await? as usize];
+            stream.read_exact(&mut packet).await?;
+            let response: &[u8] = match packet[0] {
+                b'O' => b"O\0\0\0\x06\0\0\0\0\0\0\0\0",
+                b'D' | b'A' | b'Q' => continue,
+                command if command == stage => &answer,
+                _ => b"c",
+            };
+            stream.write_all(&[&(response.len() as u32).to_be_bytes()[..], response].concat()).await?;
+        }
+    }
+
+    async fn send_message(session: &mut MilterSession) -> Result<FilteredMessage, Reply> {
+        let address = "192.0.2.1:25".parse().expect("valid");
+        let client =
+            MilterClient { host: "mx.us.test", address, helo_name: "far.test", tls: None, login: None };
+        session.sender(client, &None, &MailParameters::default()).await?;
+        session.recipient(&ForwardPath::Postmaster).await?;
+        let mut memory = MemoryBudget::new(64 << 20).reserve(1024, TIMEOUT).await.expect("free");
+        session.message("id", &mut b"Subject: x\r\n\r\nHello.\r\n".to_vec(), &mut memory).await
+    }
+
+    /// Opens a milter's circuit breaker, and returns its state after the message that tests the milter.
+    async fn permit_after(stage: u8, answer: u8) -> Permit {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = FilterAddress::Tcp(listener.local_addr().expect("bound").to_string());
+        tokio::spawn(serve(listener, stage, [answer]));
+        let milters = Milters::new(&[FilterConfig { address, timeout_seconds: 60, unavailable: None }]);
+        let (breaker, start) = (&milters.0[0].breaker, Instant::now());
+        for _ in 0..limits::FILTER_FAILURES {
+            breaker.failed(start - limits::FILTER_TEST_INTERVAL);
+        }
+        // Only the state of the circuit breaker matters.
+        let _ = send_message(&mut milters.session()).await;
+        breaker.permit(start)
+    }
+
+    #[tokio::test]
+    async fn decision_at_any_stage_closes_circuit_breaker() {
+        for (stages, answers) in [("CH", "art"), ("MRTBE", "adrt"), ("E", "c")] {
+            for stage in stages.chars() {
+                for answer in answers.chars() {
+                    assert_eq!(
+                        permit_after(stage as u8, answer as u8).await,
+                        Permit::Scan,
+                        "{stage} {answer}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn failure_on_content_keeps_circuit_breaker_open() {
+        assert_eq!(permit_after(b'E', b'?').await, Permit::Skip);
+    }
 }
