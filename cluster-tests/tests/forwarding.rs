@@ -129,6 +129,30 @@ fn junk_is_never_forwarded() {
 }
 
 #[test]
+fn clean_forward_is_not_held_with_junk() {
+    let forwarder = Forwarder::start("");
+    let Forwarder { server, sink, .. } = &forwarder;
+    server.cli(&["domain", "add", "picky.test"]);
+    server.cli(&["domain", "set", "picky.test", "--rule", "junk header Subject: offer"]);
+    server.cli(&["group", "add", &address("club"), "--owner", &address("bob"), "--member", "club@far.test"]);
+    // An alias, a script and a group each lead to the same address as an alias for which the message is junk.
+    let (names, mut wire) = (["away", "bob", "club"], mail::greet(server));
+    for name in names {
+        server.cli(&["alias", "add", &format!("{name}@picky.test"), &format!("{name}@far.test")]);
+        wire.ask(&format!("MAIL FROM:<{PLAIN}>"), "250");
+        wire.ask(&format!("RCPT TO:<{name}@picky.test>"), "250");
+        wire.ask(&format!("RCPT TO:<{}>", address(name)), "250");
+        wire.ask("DATA", "354");
+        wire.ask(&format!("From: {PLAIN}\r\nSubject: offer\r\n\r\nHello.\r\n."), "250");
+    }
+    let sent = sink.wait_for(names.len()).concat();
+    for name in names {
+        assert!(sent.contains(&format!("Delivered-To: {}", address(name))), "{name}: {sent}");
+    }
+    assert_eq!(forwarder.held().len(), 1, "the group's members have an entry of their own");
+}
+
+#[test]
 fn copy_stays_where_dmarc_fails_elsewhere() {
     let forwarder = Forwarder::start("junk_without_mailbox = \"refuse\"\n");
     let counts = || ["ann", "bob", "eve"].map(|account| forwarder.counts(account));

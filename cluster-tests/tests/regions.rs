@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use sterna_cluster_tests::cluster::{TestCluster, add, join_command, node, node_behind};
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::host::{TIMEOUT, free_port, loopback_address, wait_for, wait_within};
 use sterna_cluster_tests::network_faults::{LinkFault, Network};
 use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
+use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::test_env::setting;
 use tempfile::TempDir;
 
@@ -239,6 +240,37 @@ fn held_mail_keeps_its_facts_and_causes_no_report() {
     let shown: String = shown.map(|id| primary.cli(&["queue", "show", id]).stdout).collect();
     assert!(shown.contains("the sender requires TLS"), "{shown}");
     assert_eq!(status(&backup)["backup"]["messages"]["entries"], 0);
+}
+
+#[test]
+fn backup_mail_is_archived_and_forwarded_with_srs() {
+    let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
+    let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+    names.add_address("far.test", remote);
+    let sink = Sink::accepting(remote, port);
+    let (primary, backup) = two_regions(&network, |region| Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(port),
+        ..in_region(region, &bodies)
+    });
+    primary.cli(&["alias", "add", &address("away"), "friend@far.test"]);
+    primary.cli(&["domain", "set", DOMAIN, "--journal", &address("bob")]);
+    let mx = backup.port(Service::Mx);
+    send(mx, &address("away"), "direct").expect("accepted");
+    mail::wait_for_messages(&primary, "bob", 1);
+    cut_off(&network, &backup);
+    send(mx, &address("away"), "held").expect("accepted");
+    network.heal();
+
+    let copies = mail::wait_for_messages(&primary, "bob", 2);
+    let to = format!("X-Envelope-To: <{}>", address("away"));
+    assert!(
+        copies.iter().all(|copy| copy.contains(&to)) && copies[1].contains("Subject: held"),
+        "{copies:?}"
+    );
+    for sent in sink.wait_for(2) {
+        assert!(sent.contains("SRS0=") && !sent.contains("X-Envelope"), "{sent}");
+    }
 }
 
 /// Returns UID and flags of each message in the INBOX of `ann`.

@@ -61,8 +61,8 @@ impl BackupMx {
     }
 
     /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`. If
-    /// the primary region is available, this call also waits for the hand-over (up to a timeout), so that the
-    /// loss of this machine loses no mail.
+    /// the primary region is available, this call also waits for the hand-over, for at most
+    /// [`limits::HAND_OVER_REPLY_TIMEOUT`]. Until the hand-over succeeds, only this machine has the message.
     pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
         let AcceptRequest { id, envelope, message, memory, .. } = arrival;
         if envelope.recipients.is_empty() {

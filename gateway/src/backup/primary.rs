@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use sterna_storage::bodies::{BodyStore, Owner};
+use sterna_storage::directory::Directory;
 use sterna_storage::kv::{Database, Transaction};
 use sterna_storage::mailstore::{MailStore, Quota};
 use sterna_storage::queue::{Entry, Queue};
@@ -14,8 +15,9 @@ use sterna_storage::{Error, Result};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::deliver::{Envelope, reserve_queue_id};
+use crate::deliver::{Envelope, journal, reserve_queue_id};
 use crate::limits;
+use crate::scripts::return_path;
 use crate::trace::Trace;
 
 /// The primary region. Clones share its state.
@@ -43,6 +45,8 @@ pub struct PrimaryStores {
     pub queue: Queue,
     /// Its mailboxes.
     pub mail: MailStore,
+    /// Its directory.
+    pub directory: Directory,
 }
 
 impl Primary {
@@ -112,34 +116,48 @@ impl Primary {
         }
     }
 
-    /// Adds a held message to the queue of the primary region. The same message is added once, however often this
-    /// is called within [`limits::HAND_OVER_RETENTION`].
+    /// Adds a held message to the queue of the primary region, with its copies for archives and, if it is
+    /// forwarded, its return path. The same message is added once, however often this is called within
+    /// [`limits::HAND_OVER_RETENTION`].
     pub(super) async fn commit(&self, held: &Entry, mut envelope: Envelope, message: &Bytes) -> Result<()> {
         let stores = self.inner.stores.get();
-        let PrimaryStores { database, bodies, queue, .. } =
+        let PrimaryStores { database, bodies, queue, directory, .. } =
             stores.ok_or_else(|| Error::Unavailable("the primary region".into()))?;
         let staged = bodies.write(envelope.body_domain, message).await?;
         // Use the primary region's clock, which may differ from the clock of the holding store.
         let now = queue.now();
         envelope.recipients.iter_mut().for_each(|recipient| recipient.next_attempt = now);
+        return_path::rewrite(directory, database, &mut envelope, now).await?;
+        let mut copies = journal::take_copies(directory, &mut envelope, now).await?;
         let payload = envelope.new_payload()?;
         // Body ids are unique, while two messages can have the same queue id.
         let operation = OperationId::derived(&[b"hand over", &held.body.0]);
         let mut id = held.id;
         loop {
             let entry = Entry::new(id, now, (staged.id, staged.size), payload.clone());
+            let archived = copies.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<_>>>()?;
             let add = async |tx: &mut Transaction| {
                 reserve_queue_id(tx, &entry).await?;
                 staged.commit_into(tx, Owner::Queue(entry.id)).await?;
+                for copy in &archived {
+                    reserve_queue_id(tx, copy).await?;
+                    queue.put(tx, copy)?;
+                }
                 queue.put(tx, &entry)
             };
             match database.run_once_with_retention(operation, limits::HAND_OVER_RETENTION, add).await {
-                Err(Error::Exists(_)) => id = QueueId::new(held.created),
-                added => {
-                    if added.is_ok() && id != held.id {
+                // The error does not say which of the ids is taken.
+                Err(Error::Exists(_)) => {
+                    id = QueueId::new(held.created);
+                    copies.iter_mut().for_each(|copy| copy.id = QueueId::new(held.created));
+                }
+                Err(error) => return Err(error),
+                Ok(()) => {
+                    if id != held.id {
                         tracing::info!(id = %held.id, new = %id, "handed over under another queue id");
                     }
-                    return added;
+                    copies.iter().for_each(|copy| copy.record(self.trace(), id));
+                    return Ok(());
                 }
             }
         }

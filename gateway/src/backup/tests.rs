@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage::directory::Directory;
 use sterna_storage::kv::record::Record;
 use sterna_storage::kv::{Database, MemoryEngine};
 use sterna_storage::mailstore::{MailStore, MailStoreConfig};
@@ -10,7 +11,7 @@ use sterna_storage::queue::{Queue, QueueConfig};
 use sterna_storage::types::{AccountId, DomainId, QueueId, Secret, Timestamp};
 
 use super::*;
-use crate::deliver::envelope::{DeliveryTarget, Origin, Recipient};
+use crate::deliver::envelope::{DeliveryTarget, Journal, Origin, Recipient};
 use crate::deliver::{AcceptRequest, Envelope};
 use crate::net::{Drain, MemoryBudget};
 
@@ -21,6 +22,7 @@ struct Region {
     database: Database,
     bodies: BodyStore,
     queue: Queue,
+    directory: Directory,
     _folder: tempfile::TempDir,
 }
 
@@ -33,13 +35,14 @@ impl Region {
         let bodies = bodies.await.expect("opens");
         let queue = Queue::open(database.clone(), bodies.clone(), QueueConfig::default());
         let queue = queue.await.expect("opens");
-        Self { database, bodies, queue, _folder: folder }
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        Self { database, bodies, queue, directory, _folder: folder }
     }
 
     fn stores(&self) -> PrimaryStores {
         let (database, bodies, queue) = (self.database.clone(), self.bodies.clone(), self.queue.clone());
         let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
-        PrimaryStores { database, bodies, queue, mail }
+        PrimaryStores { database, bodies, queue, mail, directory: self.directory.clone() }
     }
 
     /// Returns ids and envelopes of the queue, with the messages.
@@ -137,4 +140,26 @@ async fn repeated_hand_over_adds_message_once() {
     mx.primary().commit(&other, envelope(), &"two".into()).await.expect("committed");
     let texts: Vec<_> = primary.queued().await.into_iter().map(|(.., message)| message).collect();
     assert!(texts.len() == 2 && texts.contains(&b"one".to_vec()) && texts.contains(&b"two".to_vec()));
+}
+
+#[tokio::test]
+async fn repeated_hand_over_adds_archive_copy_once() {
+    let (here, primary, drain) = (Region::new().await, Region::new().await, Drain::new());
+    let mx = backup_of(&here, &drain).await;
+    mx.primary().opened(primary.stores());
+    let [archive, postmaster] = ["all@far.test", "postmaster@us.test"].map(|one| one.parse().expect("valid"));
+    let recipients = vec!["x@us.test".parse().expect("valid")];
+    let journal = Some(Box::new(Journal { archives: [(archive, postmaster)].into(), recipients }));
+    let id = QueueId::new(Timestamp::from_secs(1_800_000_000));
+    let held = mx.store().put(id, &Envelope { journal, ..envelope() }, &"one".into()).await.expect("held");
+    for _ in 0..2 {
+        let stored = Envelope::decode(&held.payload).expect("own record");
+        mx.primary().commit(&held, stored, &"one".into()).await.expect("committed");
+    }
+    let queued = primary.queued().await;
+    assert_eq!(queued.len(), 2);
+    assert!(queued.iter().all(|(_, one, message)| one.journal.is_none() && message == b"one"));
+    let (_, copy, _) = queued.iter().find(|(other, ..)| *other != id).expect("a copy");
+    assert_eq!(copy.logged_recipients(), "all@far.test");
+    assert!(copy.added_header.contains("X-Envelope-To: <x@us.test>"), "{}", copy.added_header);
 }

@@ -166,11 +166,7 @@ impl Deliverer {
         let handoff = if has_local { None } else { self.inner.handoff.reserve() };
         let is_claimed = has_local || handoff.is_some();
         let entry = Entry::new(id, self.now(), (staged.id, staged.size), envelope.new_payload()?);
-        let copy = |copy: &JournalCopy| {
-            let payload = copy.envelope.new_payload()?;
-            Ok(Entry::new(copy.id, self.now(), (staged.id, staged.size), payload))
-        };
-        let copies = journal.iter().map(copy).collect::<Result<Vec<Entry>>>()?;
+        let copies = journal.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<Entry>>>()?;
         // The trace step gets its timestamp before the commit. After the commit, the queue worker could
         // record its steps first.
         let queued = queued_step(id, &envelope);
@@ -200,10 +196,7 @@ impl Deliverer {
             return Err(queue_id::taken(id));
         }
         queued.into_iter().for_each(|step| self.inner.trace.record(step));
-        for copy in &journal {
-            let archive = copy.envelope.logged_recipients();
-            self.inner.trace.record(steps::step("journaled").with("recipient", archive).of(id));
-        }
+        journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
         // Here 250 becomes a promise: the message is durable in the queue. Each recipient gets it, or the
         // sender gets a DSN where one is due.
         if let Some(handoff) = handoff {

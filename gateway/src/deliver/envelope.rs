@@ -5,6 +5,7 @@
 //! reordering them is not.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use bytes::Bytes;
@@ -80,6 +81,19 @@ pub struct Envelope {
     /// The sender's TLS requirements for delivery to other servers.
     #[serde(default)]
     pub sender_tls: SenderTls,
+    /// The archives that still need their copies. Set only in the holding store of a backup region: the
+    /// hand-over queues the copies.
+    #[serde(default)]
+    pub journal: Option<Box<Journal>>,
+}
+
+/// The archives that get a copy of a message, and the recipients that the copies name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Journal {
+    /// Addresses of the archives, each with the postmaster that sends to it; never empty.
+    pub archives: BTreeMap<Address, Address>,
+    /// The addresses given in RCPT.
+    pub recipients: Vec<SmtpAddress>,
 }
 
 impl Origin {
@@ -231,6 +245,7 @@ impl Envelope {
             fails_dmarc_elsewhere: false,
             groups: None,
             sender_tls: SenderTls::Unspecified,
+            journal: None,
         }
     }
 
@@ -450,6 +465,7 @@ mod tests {
             fails_dmarc_elsewhere: false,
             groups: None,
             sender_tls: SenderTls::Unspecified,
+            journal: None,
         }
     }
 
@@ -457,9 +473,8 @@ mod tests {
     fn envelope_of_older_release_has_no_later_fields() {
         let written = Envelope { verdict: None, was_held: false, ..envelope(Vec::new()) };
         let octets = written.encode();
-        // The last six octets say that there is no verdict, filing and return path, that no backup region has held the
-        // message, and that there are no verdicts of domains and no forwards.
-        for missing in 1..=6 {
+        // Each field that was added later takes one octet if it has its default.
+        for missing in 1..=11 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

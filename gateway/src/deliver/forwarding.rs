@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use sterna_storage::types::QueueId;
 
-use super::envelope::{DeliveryTarget, Envelope};
+use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::expand::ResolvedRecipient;
 use super::failure::RecipientFailure;
 use crate::limits::TRACE_RECIPIENTS;
@@ -64,6 +64,21 @@ impl RestrictedForwards {
         }
     }
 
+    /// Exempts from the hold each address that also gets the message through a recipient for which it is not
+    /// junk. `recipients` are all recipients of the message, each with whether the message is junk for it.
+    pub fn exempt_clean<'a>(&mut self, recipients: impl Iterator<Item = (&'a mut ResolvedRecipient, bool)>) {
+        if self.held.is_empty() {
+            return;
+        }
+        let (junk, clean): (Vec<_>, Vec<_>) = recipients.partition(|(_, is_junk)| *is_junk);
+        let reached: HashSet<&SmtpAddress> =
+            clean.iter().flat_map(|(one, _)| &one.remote_addresses).collect();
+        self.held.retain(|address| !reached.contains(address));
+        for (one, _) in junk {
+            one.remote_addresses.retain(|address| !reached.contains(address));
+        }
+    }
+
     /// Marks the remote recipients of junk that `restrict` did not remove as failed. No DSN is sent, because
     /// the sender may be forged. The worker then puts the entry on hold, and forwards the message if an
     /// administrator releases it.
@@ -86,6 +101,13 @@ impl RestrictedForwards {
     pub fn record(self, trace: &Trace, id: QueueId) {
         self.steps.into_iter().take(TRACE_RECIPIENTS).for_each(|step| trace.record(step.of(id)));
     }
+}
+
+/// Returns whether [`RestrictedForwards::hold`] has marked the recipient. Such a recipient does not count as
+/// one that receives the message.
+pub fn is_held(recipient: &Recipient) -> bool {
+    recipient.state == RecipientState::Failed
+        && recipient.last_failure.as_ref().is_some_and(|failure| failure.text == JUNK_HELD)
 }
 
 /// Returns the trace step for junk that `address` does not forward to `targets`.

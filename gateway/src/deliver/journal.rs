@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sterna_storage::Result;
 use sterna_storage::directory::{Directory, Resolution};
+use sterna_storage::queue::Entry;
 use sterna_storage::types::{Address, DomainId, QueueId, Timestamp};
 
-use super::envelope::{Envelope, Recipient};
+use super::envelope::{Envelope, Journal, Recipient};
 use super::expand::{self, ResolvedRecipient};
 use crate::limits::JOURNAL_HEADER_OCTETS;
 use crate::smtp::codec::SmtpAddress;
+use crate::trace::{Trace, steps};
 
 /// A copy to queue.
 #[derive(Debug)]
@@ -22,22 +24,33 @@ pub struct JournalCopy {
     pub envelope: Envelope,
 }
 
-/// The archives that get a copy of a message, and the recipients that the copies name.
-#[derive(Debug, Default)]
-pub struct Journal {
-    /// Addresses of the archives, each with the postmaster that sends to it.
-    archives: BTreeMap<Address, Address>,
-    recipients: Vec<SmtpAddress>,
+impl JournalCopy {
+    /// Returns the copy's queue entry, which shares the body of the message's entry.
+    pub(crate) fn entry(&self, message: &Entry) -> Result<Entry> {
+        Ok(Entry::new(
+            self.id,
+            message.created,
+            (message.body, message.body_size),
+            self.envelope.new_payload()?,
+        ))
+    }
+
+    /// Adds the copy to the trace of the message with this id.
+    pub(crate) fn record(&self, trace: &Trace, message: QueueId) {
+        let archive = self.envelope.logged_recipients();
+        trace.record(steps::step("journaled").with("recipient", archive).of(message));
+    }
 }
 
 impl Journal {
     /// Looks up the archives of `domains`, which are the domains of the sender and the recipients.
-    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive.
-    pub async fn new<'a>(
+    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive. `None` if
+    /// there is no archive.
+    pub async fn find<'a>(
         directory: &Directory,
         domains: impl Iterator<Item = DomainId>,
         recipients: impl Iterator<Item = &'a SmtpAddress>,
-    ) -> Result<Self> {
+    ) -> Result<Option<Box<Self>>> {
         let mut archives = BTreeMap::new();
         for id in domains.collect::<BTreeSet<_>>() {
             let Some(domain) = directory.domain_by_id(id).await? else { continue };
@@ -47,29 +60,30 @@ impl Journal {
                 archives.entry(archive.clone()).or_insert(postmaster);
             }
         }
-        let recipients = if archives.is_empty() { Vec::new() } else { recipients.cloned().collect() };
-        Ok(Self { archives, recipients })
+        Ok((!archives.is_empty())
+            .then(|| Box::new(Self { archives, recipients: recipients.cloned().collect() })))
     }
+}
 
-    /// Returns a copy for each archive, or several if there are too many recipients for one.
-    pub async fn copies(
-        self,
-        directory: &Directory,
-        message: &Envelope,
-        now: Timestamp,
-    ) -> Result<Vec<JournalCopy>> {
-        let mut copies = Vec::new();
-        for (archive, postmaster) in &self.archives {
-            let to = recipients(directory, archive, now).await?;
-            for header in headers(message.logged_sender(), &self.recipients) {
-                copies.push(JournalCopy {
-                    id: QueueId::new(message.origin.received),
-                    envelope: copy(message, postmaster, &to, &header),
-                });
-            }
+/// Takes the journal out of a message's envelope. Returns a copy for each archive, or several if there are
+/// too many recipients for one.
+pub async fn take_copies(
+    directory: &Directory,
+    message: &mut Envelope,
+    now: Timestamp,
+) -> Result<Vec<JournalCopy>> {
+    let mut copies = Vec::new();
+    let Some(journal) = message.journal.take() else { return Ok(copies) };
+    for (archive, postmaster) in &journal.archives {
+        let to = recipients(directory, archive, now).await?;
+        for header in headers(message.logged_sender(), &journal.recipients) {
+            copies.push(JournalCopy {
+                id: QueueId::new(message.origin.received),
+                envelope: copy(message, postmaster, &to, &header),
+            });
         }
-        Ok(copies)
     }
+    Ok(copies)
 }
 
 /// Resolves the address of an archive. An unknown local address is queued anyway, so that the queue reports

@@ -15,10 +15,9 @@ use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver};
 use super::sent_copy;
 use crate::checks::Judged;
-use crate::deliver::envelope::{DeliveryTarget, Envelope, Origin, Recipient};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction};
-use crate::deliver::journal::Journal;
-use crate::deliver::{AcceptRequest, expand, storage_reply};
+use crate::deliver::{AcceptRequest, expand, journal, storage_reply};
 use crate::limits::HOPS;
 use crate::message::structure::Kind;
 use crate::message::{Summary, date, header, offload, received};
@@ -107,11 +106,7 @@ impl PendingMessage {
             return Err(storage_reply::TRY_AGAIN);
         }
         let (id, submitter, sent_as) = (self.id, self.submitter, self.sent_as.clone());
-        // A backup region makes no journal copies.
-        let journal = match acceptor {
-            Acceptor::Deliverer(_) => self.journal(resolver).await?,
-            _ => Journal::default(),
-        };
+        let archives = self.journal(resolver).await?;
         if submitter.is_none() {
             self.remove_loops()?;
         }
@@ -130,8 +125,12 @@ impl PendingMessage {
             let added = sent_copy::add(&mut arrival.envelope, mail, &team, acceptor.now()).await;
             added.map_err(|error| storage_reply::reply_for(&error))?;
         }
-        let copies = journal.copies(resolver.directory(), &arrival.envelope, acceptor.now()).await;
-        arrival.journal = copies.map_err(|error| storage_reply::reply_for(&error))?;
+        arrival.envelope.journal = archives;
+        // A backup region keeps the journal in the envelope, and makes the copies at the hand-over.
+        if let Acceptor::Deliverer(_) = acceptor {
+            let copies = journal::take_copies(resolver.directory(), &mut arrival.envelope, acceptor.now());
+            arrival.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
+        }
         let (octets, recipients) = (arrival.message.len(), arrival.envelope.recipients.len());
         let (from, to) = (arrival.envelope.logged_sender(), arrival.envelope.logged_recipients());
         match acceptor.accept(arrival).await {
@@ -182,15 +181,19 @@ impl PendingMessage {
             };
             restricted.restrict(&wanted.address.clone(), std::slice::from_mut(wanted), restriction);
         }
+        restricted.exempt_clean(self.incoming.transaction.recipients.iter_mut().map(|recipient| {
+            let Admission { wanted, domain } = &mut recipient.admission;
+            (wanted, domain.is_some_and(|domain| judged.is_junk(domain)))
+        }));
         restricted
     }
 
-    async fn journal(&self, resolver: &RecipientResolver) -> Result<Journal, Reply> {
+    async fn journal(&self, resolver: &RecipientResolver) -> Result<Option<Box<Journal>>, Reply> {
         let admitted = || self.incoming.transaction.recipients.iter().map(|recipient| &recipient.admission);
         let domains = admitted().filter_map(|admission| admission.domain);
         let domains = domains.chain(self.submitter.map(|submitter| submitter.domain));
         let recipients = admitted().map(|admission| &admission.wanted.address);
-        let journal = Journal::new(resolver.directory(), domains, recipients).await;
+        let journal = Journal::find(resolver.directory(), domains, recipients).await;
         journal.map_err(|error| storage_reply::reply_for(&error))
     }
 
@@ -244,6 +247,7 @@ impl PendingMessage {
             fails_dmarc_elsewhere,
             groups: None,
             sender_tls,
+            journal: None,
         };
         let sent = self.submitter.map(|submitter| SentRecipients {
             account: submitter.account,

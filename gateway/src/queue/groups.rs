@@ -16,7 +16,7 @@ use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::expand::ResolvedRecipient;
-use crate::deliver::forwarding::{RestrictedForwards, Restriction};
+use crate::deliver::forwarding::{self, RestrictedForwards, Restriction};
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::{AcceptRequest, RecipientFailure, expand, list_bounces, reserve_queue_id};
 use crate::limits;
@@ -201,7 +201,10 @@ impl Worker {
         let parts = &self.inner.parts;
         let mut seen = HashSet::new();
         if !group.is_list {
-            seen.extend(envelope.recipients.iter().map(identity));
+            // A member that is on hold for another address gets the message, unless it is junk for the group too.
+            let is_junk = envelope.is_junk(group.domain);
+            let served = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
+            seen.extend(served.map(identity));
         }
         let (mut known, mut destinations) = (Vec::new(), Vec::new());
         for member in members {

@@ -1,23 +1,21 @@
 //! Runs the scripts of a message's local recipients, and changes its envelope accordingly.
 
-use std::time::Duration;
-
 use sterna_storage::directory::{Account, Directory};
 use sterna_storage::kv::idempotency;
 use sterna_storage::mailstore::{MailStore, Mailbox, SpecialUse};
-use sterna_storage::types::{AccountId, DomainId, DomainName, OperationId, QueueId};
+use sterna_storage::types::{AccountId, DomainId, DomainName, QueueId};
 use sterna_storage::{Error, Result};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
 use super::follow_up::{FollowUp, Received};
 use super::plan::{Decision, Plan};
-use super::return_path::{self, ReturnPath, ReturnPaths};
+use super::return_path::{self, ReturnPaths};
 use crate::checks::VirusScan;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
 use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{AcceptRequest, Deliverer, RecipientFailure};
-use crate::limits::{FILING_OCTETS, FILTERED_RECIPIENTS, RETURN_PATH_DAYS};
+use crate::deliver::{AcceptRequest, Deliverer, RecipientFailure, forwarding};
+use crate::limits::{FILING_OCTETS, FILTERED_RECIPIENTS};
 use crate::message::mailbox_id;
 use crate::sieve::{Action, Facts, Folder, ScriptResult, summary};
 use crate::smtp::codec::{EnhancedCode, MailDomain, Reply, SmtpAddress};
@@ -67,7 +65,8 @@ impl MailFilter {
         if !rejections.is_empty() {
             self.reject(&mut arrival.envelope, rejections).await?;
         }
-        self.rewrite_return_path(&mut arrival.envelope).await.map_err(failed)?;
+        let (database, now) = (self.deliverer.database(), arrival.envelope.origin.received);
+        return_path::rewrite(&self.directory, database, &mut arrival.envelope, now).await.map_err(failed)?;
         Ok(follow_ups)
     }
 
@@ -192,43 +191,6 @@ impl MailFilter {
         Ok(())
     }
 
-    /// Gives mail from other systems a return path in this installation's domain if it is forwarded to remote
-    /// recipients. The next server checks SPF for that return path.
-    async fn rewrite_return_path(&self, envelope: &mut Envelope) -> Result<()> {
-        let is_forwarded = (0..envelope.recipients.len()).any(|at| envelope.forwarded_by(at).is_some());
-        let Some(sender) = envelope.sender.as_ref().filter(|_| is_forwarded) else { return Ok(()) };
-        if envelope.origin.account.is_some() {
-            return Ok(());
-        }
-        if let MailDomain::Name(name) = sender.domain()
-            && self.directory.domain(name).await?.is_some()
-        {
-            return Ok(());
-        }
-        let Some(domain) = self.directory.domain_by_id(envelope.body_domain).await? else { return Ok(()) };
-        let secret = self.directory.mail_secret().await?;
-        let paths = ReturnPaths { secret: &secret, now: envelope.origin.received };
-        envelope.return_path = match paths.forward(sender, &domain.name) {
-            None => None,
-            Some(ReturnPath::Complete(path)) => Some(path),
-            Some(ReturnPath::Stored(path, id)) => {
-                self.store_sender(id, sender.to_string()).await?;
-                Some(path)
-            }
-        };
-        Ok(())
-    }
-
-    async fn store_sender(&self, id: OperationId, sender: String) -> Result<()> {
-        let kept = Duration::from_secs(RETURN_PATH_DAYS as u64 * 86_400);
-        let stored = self.deliverer.database().run(async |tx| {
-            idempotency::load_result::<String>(tx, id).await?;
-            let until = tx.now().await?.plus(kept);
-            idempotency::store_result(tx, id, until, &sender)
-        });
-        stored.await
-    }
-
     /// Returns the sender that a return path stands for, and the domain of the path; `None` if this
     /// installation did not create it.
     pub async fn original_sender(&self, path: &SmtpAddress) -> Result<Option<(SmtpAddress, DomainId)>> {
@@ -271,20 +233,29 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
 }
 
 /// Adds those of the `new` recipients that do not receive the message yet. The recipient at position `from`
-/// is the one that forwards it to them.
+/// is the one that forwards it to them. A new recipient replaces one that is on hold as junk.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
-    let first = envelope.recipients.len();
+    let mut recipients = Vec::new();
     for recipient in new {
         let is_same = |known: &Recipient| match recipient.target {
             DeliveryTarget::Local { .. } => known.target == recipient.target,
             DeliveryTarget::Remote => known.address == recipient.address,
         };
-        if !envelope.recipients.iter().any(is_same) {
-            envelope.recipients.push(recipient);
+        match envelope.recipients.iter().position(is_same) {
+            None => {
+                recipients.extend(u32::try_from(envelope.recipients.len()).ok());
+                envelope.recipients.push(recipient);
+            }
+            Some(at) if forwarding::is_held(&envelope.recipients[at]) => {
+                recipients.extend(u32::try_from(at).ok());
+                envelope.recipients[at] = recipient;
+                for forward in &mut envelope.forwards {
+                    forward.recipients.retain(|position| *position as usize != at);
+                }
+            }
+            Some(_) => {}
         }
     }
-    let recipients: Vec<u32> =
-        (first..envelope.recipients.len()).filter_map(|position| u32::try_from(position).ok()).collect();
     if !recipients.is_empty() {
         let address = envelope.forwarded_by(from).unwrap_or(&envelope.recipients[from].address).clone();
         envelope.forwards.push(Forward { address, recipients });

@@ -8,8 +8,14 @@
 //! Many servers refuse local parts over 64 octets. A longer local part is replaced by `SRS2=TOKEN`, and the
 //! sender is stored under that token.
 
+use std::time::Duration;
+
+use sterna_storage::Result;
+use sterna_storage::directory::Directory;
+use sterna_storage::kv::{Database, idempotency};
 use sterna_storage::types::{DomainName, OperationId, Secret, Timestamp};
 
+use crate::deliver::envelope::Envelope;
 use crate::limits::RETURN_PATH_DAYS;
 use crate::smtp::codec::{MailDomain, SmtpAddress};
 
@@ -35,6 +41,48 @@ pub enum ReturnPath {
     Complete(SmtpAddress),
     /// An address with a token. The sender must be stored under the id for [`RETURN_PATH_DAYS`].
     Stored(SmtpAddress, OperationId),
+}
+
+/// Gives mail from other systems a return path in this installation's domain if it is forwarded to remote
+/// recipients and has none yet. The path is valid for [`RETURN_PATH_DAYS`] from `now`.
+pub async fn rewrite(
+    directory: &Directory,
+    database: &Database,
+    envelope: &mut Envelope,
+    now: Timestamp,
+) -> Result<()> {
+    let is_forwarded = (0..envelope.recipients.len()).any(|at| envelope.forwarded_by(at).is_some());
+    let Some(sender) = envelope.sender.as_ref().filter(|_| is_forwarded) else { return Ok(()) };
+    if envelope.origin.account.is_some() || envelope.return_path.is_some() {
+        return Ok(());
+    }
+    if let MailDomain::Name(name) = sender.domain()
+        && directory.domain(name).await?.is_some()
+    {
+        return Ok(());
+    }
+    let Some(domain) = directory.domain_by_id(envelope.body_domain).await? else { return Ok(()) };
+    let secret = directory.mail_secret().await?;
+    let paths = ReturnPaths { secret: &secret, now };
+    envelope.return_path = match paths.forward(sender, &domain.name) {
+        None => None,
+        Some(ReturnPath::Complete(path)) => Some(path),
+        Some(ReturnPath::Stored(path, id)) => {
+            store_sender(database, id, sender.to_string()).await?;
+            Some(path)
+        }
+    };
+    Ok(())
+}
+
+async fn store_sender(database: &Database, id: OperationId, sender: String) -> Result<()> {
+    let kept = Duration::from_secs(RETURN_PATH_DAYS as u64 * 86_400);
+    let stored = database.run(async |tx| {
+        idempotency::load_result::<String>(tx, id).await?;
+        let until = tx.now().await?.plus(kept);
+        idempotency::store_result(tx, id, until, &sender)
+    });
+    stored.await
 }
 
 /// Returns the id under which the sender for `SRS2=TOKEN` is stored; `None` for any other local part. The

@@ -75,8 +75,8 @@ impl Stores {
 
     /// Returns the stores to which held mail is handed over.
     pub(super) fn for_hand_over(&self) -> PrimaryStores {
-        let Self { mail_db: database, bodies, queue, mail, .. } = self.clone();
-        PrimaryStores { database, bodies, queue, mail }
+        let Self { mail_db: database, bodies, queue, mail, directory, .. } = self.clone();
+        PrimaryStores { database, bodies, queue, mail, directory }
     }
 
     /// Creates stores with metadata in memory and bodies in `folder`.
