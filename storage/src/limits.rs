@@ -170,9 +170,9 @@ pub const DEFERRED_STEP_MESSAGES: usize = 1_000;
 pub const PURGES_CONCURRENCY: usize = 8;
 /// Maximum deferred tasks that a worker reads at once.
 pub const DEFERRED_ITEMS: usize = 256;
-/// Retention of a delivery's result under its operation id: longer than the queue and the relay keep retrying
-/// (five days). A delivery retried later would store a second copy. (`queue.lifetime_seconds` may be set to
-/// 30 days, so "five days" holds for the default only.)
+/// Retention of a delivery's result under its operation id. It counts from the commit of the copy, not from the
+/// message's arrival, and must last until the queue has recorded the recipient as delivered, normally within
+/// seconds. A delivery that is repeated later stores a second copy.
 pub const DELIVERY_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Age at which an unfinished bulk insert is rolled back.
 pub const BULK_INSERT_LIFE: Duration = Duration::from_secs(15 * 60);

@@ -1,6 +1,6 @@
 //! Delivers to local accounts. Every local copy is stored here, whether its message is just being accepted or
-//! is a queue entry. Repeating the delivery of an entry has no effect: the operation id is derived from queue
-//! id and account.
+//! is a queue entry. Repeating the delivery of an entry within `DELIVERY_RETENTION` has no effect: the
+//! operation id is derived from queue id and account.
 
 use std::collections::HashMap;
 use std::sync::Arc;
