@@ -149,6 +149,27 @@ assert b'"New/sub"' in b"".join(imap.list()[1]) or b"New/sub" in b"".join(imap.l
 gone = call("Mailbox/set", destroy=[made["a"]["id"], made["b"]["id"]])
 assert gone["notDestroyed"][made["a"]["id"]]["type"] == "mailboxHasChild" and gone["destroyed"] == [made["b"]["id"]], gone
 
+# Mailboxes and Emails are sorted by the collation that the client names.
+state = call("Quota/get", ids=None)["state"]
+texts = ["9", "10", "Äb", "z"]
+parent = made["a"]["id"]
+boxes = call("Mailbox/set", create={f"k{at}": {"name": text, "parentId": parent} for at, text in enumerate(texts)})
+drafts = call("Email/set", create={f"k{at}": {"subject": text, "mailboxIds": {parent: True}} for at, text in enumerate(texts)})
+for kind, created, name, condition in [("Mailbox", boxes, "name", "parentId"), ("Email", drafts, "subject", "inMailbox")]:
+    text_of = {created["created"][f"k{at}"]["id"]: text for at, text in enumerate(texts)}
+    for collation, expected in [
+        (None, ["10", "9", "Äb", "z"]),
+        ("i;unicode-casemap", ["10", "9", "Äb", "z"]),
+        ("i;ascii-casemap", ["10", "9", "z", "Äb"]),
+        ("i;ascii-numeric", ["9", "10", "Äb", "z"]),
+    ]:
+        # The second criterion orders the texts without a number, which are equal in i;ascii-numeric.
+        sort = [{"property": name, "collation": collation}, {"property": name}]
+        found = [text_of[one] for one in call(f"{kind}/query", filter={condition: parent}, sort=sort)["ids"]]
+        assert found == expected, (kind, collation, found)
+changes = call("Quota/changes", sinceState=state)
+assert (changes["updated"], changes["updatedProperties"]) == (["Q0"], ["used"]), changes
+
 # The absence note.
 note = {"isEnabled": True, "textBody": "Away", "fromDate": "2026-07-01T08:00:00Z", "toDate": "2036-07-02T09:00:00Z"}
 assert call("VacationResponse/set", update={"singleton": note})["updated"] == {"singleton": None}

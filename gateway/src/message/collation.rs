@@ -1,4 +1,5 @@
-//! The collation `i;unicode-casemap` (RFC 5051), by which IMAP compares texts in SORT and THREAD (RFC 5256 §7).
+//! Sort keys of collations. IMAP compares texts in SORT and THREAD by `i;unicode-casemap` (RFC 5051, RFC 5256 §7).
+//! JMAP and Sieve also offer `i;ascii-numeric` (RFC 4790).
 
 use icu_casemap::CaseMapper;
 use icu_normalizer::DecomposingNormalizerBorrowed;
@@ -11,6 +12,19 @@ pub fn unicode_casemap(text: &str) -> String {
     let mapper = CaseMapper::new();
     let title: String = text.chars().map(|character| mapper.simple_titlecase(character)).collect();
     DecomposingNormalizerBorrowed::new_nfkd().normalize(&title).into_owned()
+}
+
+/// Returns a key whose octets sort like the number at the start of the text. A text that does not start with a
+/// digit counts as infinity (RFC 4790 §9.1.1).
+pub fn ascii_numeric(text: &str) -> String {
+    let end = text.bytes().take_while(u8::is_ascii_digit).count();
+    if end == 0 {
+        // Letters sort after digits.
+        return "infinity".to_owned();
+    }
+    let digits = text[..end].trim_start_matches('0');
+    // The length comes first, because a number with more digits is greater.
+    format!("{:010}{digits}", digits.len())
 }
 
 #[cfg(test)]

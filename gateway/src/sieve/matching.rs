@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use regex::{Regex, RegexBuilder};
 
 use crate::limits::SIEVE_REGEX_OCTETS;
+use crate::message::collation::ascii_numeric;
 
 /// A comparator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +70,7 @@ impl Comparator {
         match self {
             Self::Octet => left.cmp(right),
             Self::AsciiCasemap => self.fold(left).cmp(&self.fold(right)),
-            Self::AsciiNumeric => compare_numbers(left, right),
+            Self::AsciiNumeric => ascii_numeric(left).cmp(&ascii_numeric(right)),
         }
     }
 
@@ -81,21 +82,6 @@ impl Comparator {
             Self::AsciiCasemap | Self::AsciiNumeric if text.is_ascii() => text.to_ascii_lowercase(),
             Self::AsciiCasemap | Self::AsciiNumeric => text.to_lowercase(),
         }
-    }
-}
-
-/// Compares the digits at the start of each string. A string that does not start with a digit counts as
-/// infinity (RFC 4790 §9.1.1).
-fn compare_numbers(left: &str, right: &str) -> Ordering {
-    let digits = |text: &str| {
-        let end = text.bytes().position(|octet| !octet.is_ascii_digit()).unwrap_or(text.len());
-        (end > 0).then(|| text[..end].trim_start_matches('0').to_owned())
-    };
-    match (digits(left), digits(right)) {
-        (None, None) => Ordering::Equal,
-        (None, Some(_)) => Ordering::Greater,
-        (Some(_), None) => Ordering::Less,
-        (Some(left), Some(right)) => left.len().cmp(&right.len()).then_with(|| left.cmp(&right)),
     }
 }
 

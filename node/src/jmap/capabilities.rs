@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use sterna_storage::limits::MAILBOX_NAME_LEVELS;
 
 use super::blob_methods::{DIGESTS, TYPE_NAMES};
-use super::email_sort::{COLLATIONS, SORT_OPTIONS};
+use super::collation::Collation;
+use super::email_sort::SORT_OPTIONS;
 use crate::limits;
 
 pub(super) const CORE: &str = "urn:ietf:params:jmap:core";
@@ -32,7 +33,7 @@ pub(super) fn server(message_octets: u64, base: &str) -> Value {
             "maxCallsInRequest": limits::JMAP_CALLS,
             "maxObjectsInGet": limits::JMAP_OBJECTS_IN_GET,
             "maxObjectsInSet": limits::JMAP_OBJECTS_IN_SET,
-            "collationAlgorithms": COLLATIONS,
+            "collationAlgorithms": Collation::ALL.map(Collation::name),
         },
         MAIL: {},
         SUBMISSION: {},

@@ -8,9 +8,9 @@ use serde::Deserialize;
 use sterna_gateway::message::Summary;
 use sterna_gateway::message::address::HeaderAddress;
 use sterna_gateway::message::base_subject::BaseSubject;
-use sterna_gateway::message::collation::unicode_casemap;
 use sterna_storage::types::Uid;
 
+use super::collation::Collation;
 use super::email_filter::Quantity;
 use super::email_rows::EmailRows;
 use super::error::{MethodError, MethodResult};
@@ -30,10 +30,6 @@ pub(super) const SORT_OPTIONS: [&str; 9] = [
     "allInThreadHaveKeyword",
     "someInThreadHaveKeyword",
 ];
-
-/// Collations that clients can name (RFC 4790). Whichever they name, texts are compared by
-/// `i;unicode-casemap`.
-pub(super) const COLLATIONS: [&str; 3] = ["i;ascii-numeric", "i;ascii-casemap", "i;unicode-casemap"];
 
 /// One criterion.
 #[derive(Debug, Deserialize)]
@@ -99,9 +95,8 @@ async fn column(
     criterion: &Comparator,
 ) -> MethodResult<HashMap<usize, Key>> {
     let unsupported = |why: &str| MethodError::described("unsupportedSort", why);
-    if criterion.collation.as_ref().is_some_and(|name| !COLLATIONS.contains(&name.as_str())) {
-        return Err(unsupported("unknown collation"));
-    }
+    let collation =
+        Collation::named(criterion.collation.as_deref()).ok_or_else(|| unsupported("unknown collation"))?;
     let flag = || {
         let flag = criterion.keyword.as_deref().and_then(Flag::parse);
         flag.ok_or_else(|| unsupported("the criterion needs a keyword"))
@@ -126,7 +121,7 @@ async fn column(
             let holds = |at: usize| quantity.holds(threads[&rows.list[at].thread].iter().copied(), &flag);
             numbers(&|at| holds(at).into())
         }
-        "from" | "to" | "subject" => texts(request, rows, found, &criterion.property).await?,
+        "from" | "to" | "subject" => texts(request, rows, found, &criterion.property, collation).await?,
         other => return Err(unsupported(other)),
     })
 }
@@ -137,6 +132,7 @@ async fn texts(
     rows: &EmailRows,
     found: &[usize],
     property: &str,
+    collation: Collation,
 ) -> MethodResult<HashMap<usize, Key>> {
     let mut by_mailbox: HashMap<usize, HashMap<Uid, usize>> = HashMap::new();
     for position in found {
@@ -157,7 +153,7 @@ async fn texts(
             };
             let text: String = text.chars().take(COMPARED_CHARACTERS).collect();
             request.memory.add(text.len()).await?;
-            keys.insert(*position, Key::Text(unicode_casemap(&text)));
+            keys.insert(*position, Key::Text(collation.key(&text)));
         }
     }
     Ok(keys)

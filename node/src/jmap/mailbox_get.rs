@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use sterna_gateway::message::collation::unicode_casemap;
 use sterna_storage::types::{MailboxId, MailboxKey, SystemFlag};
 
+use super::collation::Collation;
 use super::error::{MethodError, MethodResult};
 use super::folders::{Folder, Folders};
 use super::ids::{self, ThreadId};
@@ -195,6 +196,7 @@ struct Comparator {
     property: String,
     #[serde(default = "yes")]
     is_ascending: bool,
+    collation: Option<String>,
 }
 
 fn yes() -> bool {
@@ -258,8 +260,8 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
         });
     }
     let usual = [
-        Comparator { property: "sortOrder".into(), is_ascending: true },
-        Comparator { property: "name".into(), is_ascending: true },
+        Comparator { property: "sortOrder".into(), is_ascending: true, collation: None },
+        Comparator { property: "name".into(), is_ascending: true, collation: None },
     ];
     let sort = given.sort.as_deref().filter(|sort| !sort.is_empty()).unwrap_or(&usual);
     if let Some(unknown) =
@@ -290,15 +292,16 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
 /// What mailboxes are sorted by.
 struct Key {
     order: u32,
-    name: String,
+    /// Sort key of the name in each of [`Collation::ALL`].
+    names: [String; 3],
     parent: Option<String>,
     id: String,
 }
 
 impl Key {
     fn of(folder: &Folder) -> Self {
-        let (name, parent) = (unicode_casemap(&folder.name), folder.parent.clone());
-        Self { order: folder.sort_order(), name, parent, id: folder.id.clone() }
+        let names = Collation::ALL.map(|collation| collation.key(&folder.name));
+        Self { order: folder.sort_order(), names, parent: folder.parent.clone(), id: folder.id.clone() }
     }
 
     fn compare(&self, other: &Self, sort: &[Comparator]) -> Ordering {
@@ -306,7 +309,10 @@ impl Key {
             let order = match &*one.property {
                 "sortOrder" => self.order.cmp(&other.order),
                 "parentId" => self.parent.cmp(&other.parent),
-                _ => self.name.cmp(&other.name),
+                _ => {
+                    let collation = Collation::named(one.collation.as_deref()).unwrap_or_default() as usize;
+                    self.names[collation].cmp(&other.names[collation])
+                }
             };
             if one.is_ascending { order } else { order.reverse() }
         };

@@ -13,16 +13,17 @@
 //! - **Uploads** are stored as messages that were expunged at once (`MailStore::retain`).
 //!
 //! Reading order: `context`, `ids`, `state`, `error`; `routes` (HTTP), `session` and `capabilities`, `api` (a request with
-//! its calls), `references`, `request`, `dispatch`; `objects` (what all types have in common); `folders` and `mailbox_*`;
-//! `emails`, `message_list`, `email_rows`, `email_*`, `new_email`, `header_forms`, `body_parts`, `keywords`, `dates`;
-//! `blobs`, `blob_methods`, `snippet`, `identity`, `submission`, `vacation`, `quota`; `push_states`, `push` (event
-//! streams), `websocket`; `push_subscription`, `push_notifier`, `push_worker`.
+//! its calls), `references`, `request`, `dispatch`; `objects` (what all types have in common), `collation`; `folders`
+//! and `mailbox_*`; `emails`, `message_list`, `email_rows`, `email_*`, `new_email`, `header_forms`, `body_parts`,
+//! `keywords`, `dates`; `blobs`, `blob_methods`, `snippet`, `identity`, `submission`, `vacation`, `quota`; `push_states`,
+//! `push` (event streams), `websocket`; `push_subscription`, `push_notifier`, `push_worker`.
 
 mod api;
 mod blob_methods;
 mod blobs;
 mod body_parts;
 mod capabilities;
+mod collation;
 mod context;
 mod dates;
 mod dispatch;

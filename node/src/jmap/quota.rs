@@ -41,11 +41,22 @@ async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>>
     Ok(quota.as_object().cloned().into_iter().collect())
 }
 
+/// The state if the account has no quota.
+const NO_QUOTA: &str = "0";
+
+/// Returns the state: a hash of all properties except `used`, then a dot, then `used`. Two states thus show
+/// whether only `used` has changed.
+fn state_of(objects: &[Map<String, Value>]) -> String {
+    let Some(mut quota) = objects.first().cloned() else { return NO_QUOTA.to_owned() };
+    let used = quota.remove("used").unwrap_or_default();
+    format!("{}.{used}", state::of_content(&quota))
+}
+
 pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let objects = objects(request).await?;
-    let state = state::of_content(&objects);
+    let state = state_of(&objects);
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
@@ -58,18 +69,27 @@ struct ChangesArguments {
 
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state } = arguments(given)?;
-    let objects = objects(request).await?;
-    let (account, new) = (ids::account(request.id()), state::of_content(&objects));
-    let mut response = state::no_changes(&account, &since_state);
-    if new != since_state {
-        // Only `used` is reported as changed. If the quota was removed, the changes cannot be calculated.
-        if objects.is_empty() {
-            return Err(MethodError::new("cannotCalculateChanges"));
+    changes_between(&ids::account(request.id()), &since_state, &state_of(&objects(request).await?))
+}
+
+/// Returns the response to `Quota/changes`. `updatedProperties` is null unless only `used` has changed
+/// (RFC 9425 §4.3).
+fn changes_between(account: &str, old: &str, new: &str) -> MethodResult {
+    let mut response = state::no_changes(account, old);
+    response["newState"] = new.into();
+    response["updatedProperties"] = Value::Null;
+    match (old.split_once('.'), new.split_once('.')) {
+        _ if old == new => {}
+        (None, _) if old == NO_QUOTA => response["created"] = json!(["Q0"]),
+        (None, _) => return Err(MethodError::new("cannotCalculateChanges")),
+        (Some(_), None) => response["destroyed"] = json!(["Q0"]),
+        (Some((old_hash, _)), Some((new_hash, _))) => {
+            response["updated"] = json!(["Q0"]);
+            if old_hash == new_hash {
+                response["updatedProperties"] = json!(["used"]);
+            }
         }
-        response["newState"] = new.into();
-        response["updated"] = json!(["Q0"]);
     }
-    response["updatedProperties"] = json!(["used"]);
     Ok(response)
 }
 
@@ -131,4 +151,31 @@ pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
         total: given.calculate_total.then_some(total),
     };
     changes.response(request.id(), given.max_changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_name_used_only_if_nothing_else_changed() {
+        let state = |used: u64, limit: u64, name: &str| {
+            let quota = json!({ "used": used, "hardLimit": limit, "name": name });
+            state_of(&[quota.as_object().expect("an object").clone()])
+        };
+        let changes = |old: &str, new: &str| {
+            let response = changes_between("A1", old, new).ok()?;
+            assert_eq!(response["newState"], new);
+            Some(json!(["created", "updated", "destroyed", "updatedProperties"].map(|name| &response[name])))
+        };
+        let (old, none) = (state(1, 9, "ann"), state_of(&[]));
+        assert_eq!(changes(&old, &old), Some(json!([[], [], [], null])));
+        assert_eq!(changes(&old, &state(2, 9, "ann")), Some(json!([[], ["Q0"], [], ["used"]])));
+        for new in [state(1, 8, "ann"), state(2, 8, "ann"), state(1, 9, "anna")] {
+            assert_eq!(changes(&old, &new), Some(json!([[], ["Q0"], [], null])));
+        }
+        assert_eq!(changes(&none, &old), Some(json!([["Q0"], [], [], null])));
+        assert_eq!(changes(&old, &none), Some(json!([[], [], ["Q0"], null])));
+        assert_eq!(changes("unknown", &old), None);
+    }
 }
