@@ -3,7 +3,7 @@
 /** Letters and digits that people do not confuse. */
 const LETTERS = 'abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789';
 
-/** Returns a password of 20 characters, about 115 bits. */
+/** Returns a password of 20 characters, about 116 bits. */
 export function generatePassword() {
   let password = '';
   while (password.length < 20) {

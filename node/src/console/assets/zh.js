@@ -245,6 +245,7 @@ export const chinese = {
   'This is a single server. docs/cluster.md describes how to turn it into a cluster.': '这是单台服务器。docs/cluster.md 介绍如何将其扩展为集群。',
   'This is the password. It is not shown again.': '这是密码，不会再次显示。',
   'This node': '本节点',
+  'This server does not store your password. Change it in the directory of your organization, or ask an administrator.': '本服务器不保存您的密码。请在所在组织的目录服务中修改，或联系管理员。',
   'This server': '本服务器',
   'To': '收件人',
   'Trace': '邮件追踪',

@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::Extension;
 use sterna_gateway::login::LoginError;
+use sterna_storage::Error;
 use sterna_storage::directory::{Account, WebSession};
 use sterna_storage::types::{Address, Secret};
 
@@ -15,7 +16,12 @@ use crate::http::session::password_mark;
 use crate::http::state::Context;
 use crate::http::types::{Empty, PasswordChange, WithPropagation};
 
+const NO_LOCAL_PASSWORD: &str = "this server does not store the password of this account: \
+    change it in your organization's directory, or ask an administrator";
+
 /// Changes the password of an account after checking the current one. Ends all other sessions of the account.
+/// Refuses an account without a password in Sterna. A new password would override the one in LDAP or SQL, and
+/// would keep working after the user is disabled there.
 pub(in crate::http) async fn change(
     admin: Context,
     caller: Caller,
@@ -25,6 +31,9 @@ pub(in crate::http) async fn change(
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let PasswordChange { current, new } = given.0;
     let account = load_or_404(&admin, &address.0).await?;
+    if account.password_hash.is_none() {
+        return Err(ApiError::forbidden(NO_LOCAL_PASSWORD));
+    }
     let login = account.address.to_string();
     let verified =
         admin.authenticator.verify_own_password(&login, &Secret::new(current), client.peer.ip()).await;
@@ -35,6 +44,10 @@ pub(in crate::http) async fn change(
     })?;
     let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
+        // An administrator may have removed the password since the check above.
+        if account.password_hash.is_none() {
+            return Err(Error::Invalid(NO_LOCAL_PASSWORD.into()));
+        }
         account.password_hash = Some(stored.hash.clone());
         account.scram.extend(stored.scram.clone());
         Ok(())

@@ -10,6 +10,7 @@ mod hold;
 mod lists;
 mod mail_access;
 mod openapi;
+mod password;
 mod problems;
 mod roles;
 

@@ -24,7 +24,7 @@ export async function show({ session }) {
     head(t('My account'), { below }),
     h('div', { class: 'columns' },
       h('div', { class: 'stack' }, absence(address), clientSetup(address)),
-      h('div', { class: 'stack' }, password(address), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
+      h('div', { class: 'stack' }, password(account), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
     devices(address),
     changesByOthers(address),
     deletedMail(address),
@@ -32,7 +32,11 @@ export async function show({ session }) {
   ];
 }
 
-function password(address) {
+function password({ address, has_password }) {
+  if (!has_password) {
+    const text = t('This server does not store your password. Change it in the directory of your organization, or ask an administrator.');
+    return card(t('Password'), h('p', { class: 'body muted' }, text));
+  }
   const input = (name, autocomplete) => h('input', { name, type: 'password', autocomplete, required: true });
   const content = [
     h('input', { type: 'text', autocomplete: 'username', value: address, hidden: true }),
