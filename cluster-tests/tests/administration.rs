@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+use std::process::Command;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::Value;
@@ -154,9 +155,11 @@ fn server_writes_no_core_dumps() {
     assert_eq!(core.split_whitespace().next(), Some("0"), "{core}");
 }
 
+/// The user and group `nobody`.
+const OWNER: u32 = 65_534;
+
 #[test]
 fn root_founds_cluster_as_owner_of_data_folder() {
-    const OWNER: u32 = 65_534;
     if !rustix::process::geteuid().is_root() {
         return;
     }
@@ -166,8 +169,34 @@ fn root_founds_cluster_as_owner_of_data_folder() {
     fs::create_dir_all(node.data()).expect("made");
     chown(node.data(), Some(OWNER), Some(OWNER)).expect("root may do that");
     let folder = node.configuration().parent().expect("a folder").to_owned();
-    fs::set_permissions(folder, std::os::unix::fs::PermissionsExt::from_mode(0o755)).expect("our own folder");
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("our own folder");
     node.cli(&["cluster", "init"]);
     let key = fs::metadata(node.data().join("cluster.key")).expect("made");
     assert_eq!(key.uid(), OWNER);
+}
+
+#[test]
+fn root_restores_backup_as_owner_of_data_folder() {
+    if !rustix::process::geteuid().is_root() {
+        return;
+    }
+    let backups = tempfile::tempdir().expect("a temporary folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", backups.path());
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    server.cli(&["backup", "run"]);
+    server.terminate();
+    server.wait();
+    // Only root can read this copy of the key.
+    let key = server.configuration().with_file_name("copy.key");
+    fs::rename(server.data().join("cluster.key"), &key).expect("moved");
+    fs::remove_dir_all(server.data()).expect("removed");
+    fs::create_dir(server.data()).expect("made");
+    let owner = OWNER.to_string();
+    run(Command::new("chown").args(["-R", &owner]).arg(server.data()).arg(backups.path())).succeeded();
+    fs::set_permissions(key.parent().expect("a folder"), fs::Permissions::from_mode(0o755))
+        .expect("our own folder");
+    server.cli(&["backup", "restore", "--all", "--cluster-key", key.to_str().expect("UTF-8")]);
+    let foreign = run(Command::new("find").arg(server.data()).args(["!", "-uid", &owner])).succeeded();
+    assert_eq!(foreign.stdout, "");
 }

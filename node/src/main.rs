@@ -11,12 +11,12 @@ use sterna_node::{demo, limits};
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let Cli { place, command } = cli::parse();
+    let Cli { place, mut command } = cli::parse();
     let json = place.json;
     if matches!(command, Command::DocumentText) {
         return sterna_gateway::documents::run();
     }
-    if let Err(error) = cli::assume_owner(&place, &command) {
+    if let Err(error) = cli::assume_owner(&place, &mut command) {
         cli::print_error(&error, json);
         return ExitCode::FAILURE;
     }

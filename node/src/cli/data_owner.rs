@@ -8,15 +8,16 @@ use anyhow::Context as _;
 use rustix::process::{Gid, Uid, geteuid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
-use super::args::{ClusterCommand, Command, GlobalOptions, RegionCommand};
+use super::args::{BackupCommand, BackupRestoreArgs, ClusterCommand, Command, GlobalOptions, RegionCommand};
 
 /// Switches to the owner of the data folder if root runs a command that writes to that folder. Must be called
 /// before the process starts other threads, because the switch applies only to the calling thread.
-pub fn assume_owner(place: &GlobalOptions, command: &Command) -> anyhow::Result<()> {
+pub fn assume_owner(place: &GlobalOptions, command: &mut Command) -> anyhow::Result<()> {
     let writes = matches!(
         command,
         Command::Cluster(ClusterCommand::Init | ClusterCommand::Join { .. } | ClusterCommand::Recover { .. })
             | Command::Region(RegionCommand::Promote { .. })
+            | Command::Backup(BackupCommand::Restore(BackupRestoreArgs { all: true, .. }))
             | Command::Restored
             | Command::Migrate(_)
     );
@@ -29,6 +30,10 @@ pub fn assume_owner(place: &GlobalOptions, command: &Command) -> anyhow::Result<
     let (user, group) = (Uid::from_raw(folder.uid()), Gid::from_raw(folder.gid()));
     if user.is_root() {
         return Ok(());
+    }
+    // The copy of the cluster key is often readable only by root.
+    if let Command::Backup(BackupCommand::Restore(wanted)) = command {
+        wanted.loaded_key = wanted.given_key()?;
     }
     let change = || {
         set_thread_groups(&[group])?;

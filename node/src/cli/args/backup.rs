@@ -2,17 +2,19 @@
 
 use std::path::PathBuf;
 
+use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use sterna_storage::types::Address;
+use sterna_storage::types::{Address, Secret};
 
 use crate::cli::moment::Moment;
+use crate::cluster_key;
 
 /// `sterna backup`
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Make a backup now
     Run {
-        /// Accept an empty folder or bucket although earlier backups were there
+        /// Accept an empty folder or bucket, even though it held backups before
         #[arg(long)]
         new_target: bool,
     },
@@ -24,7 +26,8 @@ pub enum BackupCommand {
         #[arg(long)]
         quick: bool,
     },
-    /// Restore what an account, a mailbox or a whole installation lacks. Changes nothing that is there
+    /// Restore what is missing from an account, a mailbox or a whole installation. Existing data is not
+    /// changed
     Restore(BackupRestoreArgs),
 }
 
@@ -38,19 +41,34 @@ pub struct BackupRestoreArgs {
     /// Restore everything into an empty installation, while its server is stopped
     #[arg(long, conflicts_with_all = ["folder", "message", "into"])]
     pub all: bool,
-    /// Copy of cluster.key, for --all. Default: that in the data folder
+    /// Copy of cluster.key, for --all. Default: the file in the data folder
     #[arg(long, value_name = "FILE", requires = "all")]
     pub cluster_key: Option<PathBuf>,
+    /// The key from that file, if it was read before the command gave up the rights of root.
+    #[arg(skip)]
+    pub loaded_key: Option<Secret<[u8; 32]>>,
     /// Only this mailbox and those below it, such as INBOX or Work/2026
     #[arg(long)]
     pub folder: Option<String>,
     /// Only the message with this Message-ID
     #[arg(long, value_name = "MESSAGE-ID")]
     pub message: Option<String>,
-    /// Use the last backup of that time or earlier: 2027-01-31T14:00 (UTC), or an age such as 3d
+    /// Use the last backup made at or before this time: 2027-01-31T14:00 (UTC), or an age such as 3d
     #[arg(long, value_name = "TIME")]
     pub at: Option<Moment>,
     /// Restore all messages, not only missing ones, into mailboxes below this one, such as Restored
     #[arg(long, value_name = "MAILBOX")]
     pub into: Option<String>,
+}
+
+impl BackupRestoreArgs {
+    /// Returns the key from the file that `--cluster-key` names; `None` without that option.
+    pub(in crate::cli) fn given_key(&self) -> anyhow::Result<Option<Secret<[u8; 32]>>> {
+        match (&self.loaded_key, &self.cluster_key) {
+            (None, Some(file)) => {
+                cluster_key::load(file).map(Some).with_context(|| format!("reading {}", file.display()))
+            }
+            (loaded, _) => Ok(loaded.clone()),
+        }
+    }
 }

@@ -1,6 +1,5 @@
 //! `sterna backup`
 
-use anyhow::Context;
 use hyper::Method;
 
 use crate::cli::api_client::query_string;
@@ -34,8 +33,7 @@ pub(in crate::cli) async fn restore_all(
     wanted: &BackupRestoreArgs,
     output: &Output,
 ) -> anyhow::Result<()> {
-    if let Some(file) = &wanted.cluster_key {
-        let key = cluster_key::load(file).with_context(|| format!("reading {}", file.display()))?;
+    if let Some(key) = wanted.given_key()? {
         data_folder::make_folder(&config.server.data)?;
         cluster_key::save(&config.server.data.join("cluster.key"), &key)?;
     }
