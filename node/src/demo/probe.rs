@@ -21,13 +21,13 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 pub struct ProbeArguments {
     /// Account that sends a message to itself. The variable STERNA_PROBE_PASSWORD contains its password
     pub account: Address,
-    /// Server that accepts the message: submission over TLS
+    /// Server to which the message is submitted over TLS
     #[arg(long, value_name = "HOST:PORT")]
     pub submissions: String,
-    /// Server that must have the message: IMAP over TLS. May be repeated
+    /// Server from which the message is read by IMAP over TLS. Can be repeated
     #[arg(long, value_name = "HOST:PORT", required = true)]
     pub imaps: Vec<String>,
-    /// Time limit for everything
+    /// Timeout for the whole probe
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     pub timeout: u64,
 }

@@ -16,15 +16,15 @@ pub const RECORDS: &str = "records";
 /// Hexadecimal digits of an id.
 const ID_DIGITS: usize = 12;
 
-/// How a check ended.
+/// Outcome of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// As it must be.
+    /// The check found nothing wrong.
     Ok,
-    /// Missing, and useful, but mail arrives without it.
+    /// Something useful is missing, but mail arrives without it.
     Optional,
-    /// It could not be found out, for example because no name server answered.
+    /// The check has no result, for example because no name server answered.
     Unknown,
     /// Mail gets lost, refused or filed as junk.
     Problem,
@@ -56,20 +56,20 @@ impl State {
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// The same for equal results: it changes with the state, and with the value that was found.
+    /// Id of the finding. It stays the same until the state or the value that was found changes.
     #[serde(default)]
     pub id: String,
     /// The domain or host.
     pub subject: String,
     /// What was checked, such as `SPF`.
     pub check: String,
-    /// How it ended.
+    /// Outcome of the check.
     pub state: State,
     /// What was found, and why it matters.
     pub text: String,
     /// What to do, or the record to publish; empty if there is nothing to do.
     pub cure: String,
-    /// Whether an administrator has accepted it.
+    /// Whether an administrator has accepted the finding.
     #[serde(default)]
     pub accepted: bool,
 }

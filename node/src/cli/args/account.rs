@@ -31,13 +31,13 @@ pub enum AccountCommand {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Create accounts from a file: a table with the columns address, name, password, quota and forward, a
-    /// passwd-file of Dovecot, LDIF of an LDAP directory, or one JSON object per line. Existing accounts are skipped,
-    /// so an interrupted import can be run again
+    /// Create accounts from a file. The file is a table with the columns address, name, password, quota and
+    /// forward; a Dovecot passwd-file; an LDIF export; or one JSON object per line. Existing accounts are
+    /// skipped, so an interrupted import can be run again
     Import {
         /// File to import; `-` reads standard input
         file: PathBuf,
-        /// Domain of names without one
+        /// Domain to add to account names that have no domain
         #[arg(long)]
         domain: Option<DomainName>,
     },
@@ -53,11 +53,11 @@ pub enum AccountCommand {
     },
     /// Change an account
     Set(AccountChanges),
-    /// Give an account another address in its domain. The old one becomes an alias
+    /// Give an account another address in its domain. The old address becomes an alias
     Rename {
         /// Address of the account
         address: Address,
-        /// Its new address
+        /// New address of the account
         new: TypedAddress,
     },
     /// Change an account's password; prompts for it
@@ -68,23 +68,25 @@ pub enum AccountCommand {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Create a second password for a tool that copies the account's mail, and print it. It is valid for a
-    /// day, and each login with it is logged
+    /// Create and print a second password, for a tool that copies the account's mail. The password is valid
+    /// for one day, and each login with it is logged
     TemporaryPassword {
         /// Address of the account
         address: Address,
-        /// Remove it before it expires
+        /// Remove the temporary password before it expires
         #[arg(long)]
         remove: bool,
     },
-    /// Show or change what an account may administer, in the console and by the API. Without an address: list all
-    /// administrators
+    /// Show or change what an account may administer in the console and through the API. Without an address,
+    /// list all administrators
     Role(RoleArguments),
-    /// List, create or delete tokens, with which programs use the admin API in the name of an administrator
+    /// List, create or delete API tokens. A token lets a program use the admin API on behalf of an
+    /// administrator
     Token(TokenArgs),
-    /// List, create or delete app passwords: further passwords of an account, each for one phone or program
+    /// List, create or delete app passwords. An app password is an additional password for one phone or
+    /// program
     AppPassword(AppPasswordArgs),
-    /// List or end the sessions of an account in browsers, or disconnect all its devices
+    /// List or end an account's browser sessions, or disconnect all its devices
     Sessions(SessionsArgs),
     /// List the logins of an account's mail programs in the last 30 days
     Logins {
@@ -97,19 +99,20 @@ pub enum AccountCommand {
     Shares {
         /// Address of the account
         address: Address,
-        /// Remove entries of deleted accounts, and correct what other users see
+        /// Remove the entries of deleted accounts, and correct which shared mailboxes other users see
         #[arg(long)]
         repair: bool,
     },
-    /// Show whether an account has a second factor, or remove it after the loss of a phone
+    /// Show whether an account has a second factor, or remove the second factor if the user has lost the
+    /// phone
     SecondFactor {
         /// Address of the account
         address: Address,
-        /// Remove it. The password then suffices
+        /// Remove the second factor. The account can then log in with its password alone
         #[arg(long)]
         remove: bool,
     },
-    /// List the mailboxes with deleted messages that can be restored, or these messages of one mailbox
+    /// List the mailboxes that have restorable deleted messages, or list the deleted messages of one mailbox
     Deleted {
         /// Address of the account
         address: Address,
@@ -119,14 +122,15 @@ pub enum AccountCommand {
     },
     /// Restore deleted messages and mailboxes, with their flags
     Undelete(UndeleteArgs),
-    /// Show, begin or release a legal hold: it keeps all mail that the account deletes, and the account itself
+    /// Show, begin or release a legal hold. A hold keeps all mail that the account deletes, and prevents the
+    /// deletion of the account
     Hold {
         /// Address of the account
         address: Address,
         /// Begin the hold, with a note such as the name of a case
         #[arg(long, value_name = "TEXT", conflicts_with = "release")]
         reason: Option<String>,
-        /// End the hold. What it has kept is deleted for good within 16 days
+        /// End the hold. The mail that it has kept is deleted permanently within 16 days
         #[arg(long)]
         release: bool,
     },
@@ -135,7 +139,7 @@ pub enum AccountCommand {
     Delete {
         /// Address of the account
         address: Address,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
     },
@@ -149,13 +153,13 @@ pub struct TokenArgs {
     /// Create a token with this name, and print it
     #[arg(long, value_name = "NAME", conflicts_with = "remove")]
     pub add: Option<String>,
-    /// Days for which it is valid, at most 366. Default: 90
+    /// Days until the token expires, at most 366. Default: 90
     #[arg(long, requires = "add")]
     pub days: Option<u32>,
-    /// Let it change nothing
+    /// Limit the token to reading
     #[arg(long, requires = "add")]
     pub read_only: bool,
-    /// Let it administer only these domains
+    /// Limit the token to these domains
     #[arg(long, requires = "add", num_args = 1.., value_delimiter = ',', value_name = "DOMAIN")]
     pub domains: Option<Vec<DomainName>>,
     /// Delete the token with this id
@@ -171,10 +175,10 @@ pub struct AppPasswordArgs {
     /// Create an app password with this name, and print it
     #[arg(long, value_name = "NAME", conflicts_with = "remove")]
     pub add: Option<String>,
-    /// Let it work only in these protocols: imap, pop3, smtp, managesieve, jmap
+    /// Limit the app password to these protocols: imap, pop3, smtp, managesieve, jmap
     #[arg(long, requires = "add", value_delimiter = ',', value_name = "PROTOCOL,…")]
     pub protocols: Option<Vec<Protocol>>,
-    /// Days for which it works. Default: until it is deleted
+    /// Days until the app password expires. Default: it does not expire
     #[arg(long, requires = "add")]
     pub days: Option<u32>,
     /// Delete the app password with this id
@@ -203,13 +207,14 @@ pub struct UndeleteArgs {
     /// Restore the messages of this mailbox
     #[arg(long, value_name = "NAME", required_unless_present = "since")]
     pub mailbox: Option<MailboxName>,
-    /// Restore those deleted since then: an age such as 2h, or a time in UTC such as 2027-01-31T14:00
+    /// Restore the messages deleted since this time: an age such as 2h, or a time in UTC such as
+    /// 2027-01-31T14:00
     #[arg(long, value_name = "WHEN")]
     pub since: Option<Moment>,
-    /// Restore only these, as `sterna account deleted` lists them
+    /// Restore only the messages with these UIDs, which `sterna account deleted` lists
     #[arg(long, requires = "mailbox", num_args = 1.., value_delimiter = ',')]
     pub uid: Vec<u32>,
-    /// Mailbox that receives the messages. Default: where they were
+    /// Mailbox that receives the messages. Default: the mailbox from which they were deleted
     #[arg(long, value_name = "NAME")]
     pub into: Option<MailboxName>,
 }
@@ -219,19 +224,20 @@ pub struct UndeleteArgs {
 pub struct RoleArguments {
     /// Address of the account
     pub address: Option<Address>,
-    /// Let it administer everything
+    /// Let the account administer the whole server
     #[arg(long, requires = "address", conflicts_with_all = ["domains", "none"])]
     pub whole_server: bool,
-    /// Let it administer these domains, with their accounts and aliases
+    /// Let the account administer these domains, including their accounts and aliases
     #[arg(long, requires = "address", num_args = 1.., value_delimiter = ',', value_name = "DOMAIN")]
     pub domains: Vec<DomainName>,
-    /// Let it set passwords and forwardings of other accounts, and so read their mail. A new role has this right
+    /// Let the account set passwords and forwardings of other accounts, and so read their mail. A new role
+    /// has this right by default
     #[arg(long, requires = "address", conflicts_with_all = ["no_mail_access", "none"])]
     pub mail_access: bool,
-    /// Take that right away, or create the role without it
+    /// Revoke the right that --mail-access grants, or create the role without that right
     #[arg(long, requires = "address", conflicts_with = "none")]
     pub no_mail_access: bool,
-    /// Take its role away
+    /// Remove the account's role
     #[arg(long, requires = "address", conflicts_with = "domains")]
     pub none: bool,
 }
@@ -262,11 +268,12 @@ pub struct ShareArgs {
     /// Share only this mailbox and those below it, for example INBOX/Projects
     #[arg(long, value_name = "NAME")]
     pub mailbox: Option<MailboxName>,
-    /// A letter for each right: l list, r read, s change the seen flag, w other flags, i add messages, p send as the
-    /// shared mailbox, k create and x delete mailboxes, t mark as deleted, e expunge, a share with others
+    /// One letter for each right: l list, r read, s change the seen flag, w change other flags, i add
+    /// messages, p send as the shared mailbox, k create mailboxes, x delete mailboxes, t mark as deleted, e
+    /// expunge, a share with others
     #[arg(long, value_name = "LETTERS", default_value = "lrswipkxte")]
     pub rights: Rights,
-    /// Allow only to read; the same as --rights lr
+    /// Allow only reading; the same as --rights lr
     #[arg(long, conflicts_with = "rights")]
     pub read_only: bool,
     /// Stop sharing with the user
@@ -288,10 +295,10 @@ pub struct AccountChanges {
     /// Reject logins; mail is still accepted
     #[arg(long)]
     pub disable: bool,
-    /// Make it a shared mailbox: removes its password, and its members see it below Shared
+    /// Turn the account into a shared mailbox and remove its password. Members see it below the folder Shared
     #[arg(long, conflicts_with = "personal")]
     pub shared: bool,
-    /// Make a shared mailbox a personal account, which can have a password
+    /// Turn a shared mailbox into a personal account, which can have a password
     #[arg(long)]
     pub personal: bool,
     /// Storage limit, for example 500MB or 20GiB
@@ -300,7 +307,7 @@ pub struct AccountChanges {
     /// Remove the storage limit
     #[arg(long)]
     pub no_quota: bool,
-    /// Forward its mail to these addresses
+    /// Forward the account's mail to these addresses
     #[arg(long, num_args = 1.., value_delimiter = ',', value_name = "ADDRESS", conflicts_with = "no_forward")]
     pub forward: Vec<TypedAddress>,
     /// Stop forwarding
@@ -312,10 +319,10 @@ pub struct AccountChanges {
     /// Do not store forwarded mail in the account
     #[arg(long)]
     pub no_copy: bool,
-    /// Maximum recipients at other systems within a day, in place of smtp.recipients_per_day
+    /// Maximum number of external recipients per day. Overrides smtp.recipients_per_day
     #[arg(long, value_name = "NUMBER", conflicts_with = "default_recipients_per_day")]
     pub recipients_per_day: Option<u32>,
-    /// Use the configured number of recipients within a day
+    /// Use the limit in smtp.recipients_per_day again
     #[arg(long)]
     pub default_recipients_per_day: bool,
 }

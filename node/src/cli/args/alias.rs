@@ -18,8 +18,8 @@ pub enum AliasCommand {
         #[arg(required = true, value_delimiter = ',')]
         targets: Vec<TypedAddress>,
     },
-    /// Create aliases from a file: a table with the columns alias and targets, a map of Postfix, or one JSON
-    /// object per line. Existing aliases are skipped
+    /// Create aliases from a file. The file is a table with the columns alias and targets, a Postfix map, or
+    /// one JSON object per line. Existing aliases are skipped
     Import {
         /// File to import; `-` reads standard input
         file: PathBuf,

@@ -15,11 +15,12 @@ pub enum BodiesCommand {
         #[arg(long)]
         read: bool,
     },
-    /// Write all mail that the bucket has into Maildirs, one for each account, after all metadata was lost
+    /// Recover mail after all metadata was lost: write all mail in the bucket into Maildirs, one for each
+    /// account
     Recover {
         /// Folder for the Maildirs
         folder: PathBuf,
-        /// Copy of cluster.key. Default: that in the data folder
+        /// Copy of cluster.key. Default: the file in the data folder
         #[arg(long, value_name = "FILE")]
         cluster_key: Option<PathBuf>,
     },

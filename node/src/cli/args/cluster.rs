@@ -25,7 +25,7 @@ impl FromStr for TokenSource {
 /// `sterna cluster`
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Create a cluster with this machine as its first node; run this before its first start
+    /// Create a cluster with this machine as its first node. Run this before the server's first start
     Init,
     /// Create a join token, and print the command with which new nodes join
     Token {
@@ -35,17 +35,17 @@ pub enum ClusterCommand {
         /// Validity of the token in hours
         #[arg(long, default_value_t = 24)]
         hours: u32,
-        /// Revoke all valid tokens and create none
+        /// Revoke all valid tokens instead of creating one
         #[arg(long, conflicts_with_all = ["uses", "hours"])]
         withdraw: bool,
     },
-    /// Join a cluster; run this before the first start of this machine
+    /// Join a cluster. Run this before the server's first start
     Join {
         /// Address of any node of the cluster
         #[arg(value_name = "HOST:PORT")]
         node: NodeAddress,
-        /// Token printed by `sterna cluster token`; `-` reads it from standard input, because every local
-        /// user can read arguments
+        /// Token printed by `sterna cluster token`. `-` reads the token from standard input, which is safer
+        /// because every local user can see a command's arguments
         token: TokenSource,
         /// Hash of the cluster's CA key, printed with the token
         #[arg(value_name = "CA-HASH")]
@@ -59,8 +59,8 @@ pub enum ClusterCommand {
     Add {
         /// Node number
         node: u64,
-        /// Make it a learner of the directory instead: it does not vote, but can check recipients and logins
-        /// without a quorum
+        /// Make the node a learner of the directory instead. A learner does not vote, but it can check
+        /// recipients and logins without a quorum
         #[arg(long)]
         copy: bool,
     },
@@ -74,10 +74,10 @@ pub enum ClusterCommand {
         /// Node number
         node: u64,
     },
-    /// Continue with this node alone after a majority of voters is lost for good; without --accept-loss it
-    /// only shows what this node has. Stop the server first
+    /// Continue with this node alone after a majority of the voters is permanently lost. Stop the server
+    /// first. Without --accept-loss the command only shows what data this node has
     Recover {
-        /// Make this node the whole cluster; data that only lost nodes had is lost
+        /// Make this node the whole cluster. Data that existed only on the lost nodes is lost
         #[arg(long)]
         accept_loss: bool,
     },

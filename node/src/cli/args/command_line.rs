@@ -62,7 +62,7 @@ pub struct CheckArgs {
     /// Do not read the files that the configuration names
     #[arg(long)]
     pub no_files: bool,
-    /// Find aliases and forwardings to addresses that do not exist, on the running server
+    /// Ask the running server for aliases and forwardings that lead to addresses that do not exist
     #[arg(long)]
     pub directory: bool,
 }
@@ -78,7 +78,7 @@ pub enum Command {
     Probe(demo::ProbeArguments),
     /// Validate the configuration, its certificates and its other files
     Check(CheckArgs),
-    /// Check the DNS records of domains and how other mail servers see this one, and say what to do
+    /// Check the DNS records of domains and how this server appears to other mail servers, and suggest fixes
     Doctor(DoctorArgs),
     /// Manage domains
     #[command(subcommand)]
@@ -92,12 +92,12 @@ pub enum Command {
     /// Manage groups and mailing lists
     #[command(subcommand)]
     Group(GroupCommand),
-    /// Create and change domains, accounts, aliases and groups as files describe them
+    /// Create and change domains, accounts, aliases and groups to match the given files
     Apply(ApplyArgs),
-    /// Copy existing mail into an account. Can be repeated: copies only what is new
+    /// Copy existing mail into an account. A repeated run copies only new messages
     #[command(subcommand)]
     Import(ImportCommand),
-    /// Write all mail of an account into a Maildir. Can be repeated: adds only what is new
+    /// Write all mail of an account into a Maildir. A repeated run adds only new messages
     Export {
         /// Address of the account
         #[arg(required_unless_present = "directory")]
@@ -108,7 +108,7 @@ pub enum Command {
         /// Also write the deleted messages that are still kept, into folders below `Deleted`
         #[arg(long, conflicts_with = "directory")]
         deleted: bool,
-        /// Instead print all domains, accounts, aliases and groups, as a file for `sterna apply`
+        /// Print all domains, accounts, aliases and groups instead of mail, as a file for `sterna apply`
         #[arg(long, conflicts_with_all = ["account", "path"])]
         directory: bool,
     },
@@ -142,8 +142,8 @@ pub enum Command {
     Region(RegionCommand),
     /// Migrate all mail to another metadata engine or body storage; stop all servers first
     Migrate(MigrateArgs),
-    /// Run once after restoring a backup, before the server starts: ids used since the backup are then
-    /// skipped
+    /// Run once after restoring a backup, before the server starts. The server then skips the ids that were
+    /// used since the backup
     Restored,
     /// Show and change global settings
     #[command(subcommand)]

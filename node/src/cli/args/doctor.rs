@@ -8,13 +8,14 @@ use sterna_storage::types::DomainName;
 pub struct DoctorArgs {
     /// Domains to check; all by default
     pub domains: Vec<DomainName>,
-    /// Show the result of the server's last run, and check nothing
+    /// Show the result of the server's last run instead of running the checks
     #[arg(long, group = "mode")]
     pub last: bool,
     /// Let the server run its daily checks now, and store the result
     #[arg(long, group = "mode", conflicts_with = "domains")]
     pub store: bool,
-    /// Accept the finding with this id: it is no problem until its value changes
+    /// Accept the finding with this id. It then does not count as a problem until the value that was found
+    /// changes
     #[arg(long, group = "mode", value_name = "ID")]
     pub accept: Option<String>,
     /// Why the finding is accepted
@@ -23,7 +24,7 @@ pub struct DoctorArgs {
     /// List the accepted findings
     #[arg(long, group = "mode", conflicts_with = "domains")]
     pub accepted: bool,
-    /// Count an accepted finding again
+    /// Withdraw the acceptance of a finding, so that it counts again
     #[arg(long, group = "mode", value_name = "ID", conflicts_with = "domains")]
     pub reopen: Option<String>,
 }

@@ -27,13 +27,13 @@ pub enum DomainCommand {
         /// Storage limit for all its accounts together, for example 500MB or 20GiB
         #[arg(long)]
         quota: Option<Quota>,
-        /// Accept its mail for the server that has its mailboxes: HOST or HOST:PORT
+        /// Accept the domain's mail and relay it to the server that hosts its mailboxes: HOST or HOST:PORT
         #[arg(long, value_name = "HOST[:PORT]")]
         relay_to: Option<RelayTarget>,
-        /// File with the addresses that exist there, one on each line; - for standard input
+        /// File with the addresses that exist on that server, one on each line; `-` reads standard input
         #[arg(long, value_name = "FILE", requires = "relay_to")]
         recipients: Option<PathBuf>,
-        /// Accept mail for every address, also for those that do not exist there
+        /// Accept mail for every address, even if it does not exist on the server that hosts the mailboxes
         #[arg(long, requires = "relay_to", conflicts_with = "recipients")]
         any_recipient: bool,
     },
@@ -72,13 +72,13 @@ pub enum DomainCommand {
     },
     /// Add recipients to a domain that relays its mail
     AddRecipient {
-        /// Their addresses
+        /// Addresses of the recipients
         #[arg(required = true)]
         addresses: Vec<TypedAddress>,
     },
     /// Remove recipients from a domain that relays its mail
     DeleteRecipient {
-        /// Their addresses
+        /// Addresses of the recipients
         #[arg(required = true)]
         addresses: Vec<TypedAddress>,
     },
@@ -120,7 +120,8 @@ pub enum DomainCommand {
 pub struct PublishArgs {
     /// Domain name
     pub name: DomainName,
-    /// IP address of the zone's primary name server, with a port unless it is 53. Default: acme.dns.server
+    /// IP address of the zone's primary name server, with the port if that is not 53. Default:
+    /// acme.dns.server
     #[arg(long, value_name = "ADDRESS", requires = "key_file", value_parser = name_server)]
     pub name_server: Option<SocketAddr>,
     /// File with the TSIG key, as tsig-keygen or keymgr -t prints it. Default: acme.dns.key_file
@@ -165,33 +166,37 @@ pub struct DomainChanges {
     /// Remove the storage limit
     #[arg(long)]
     pub no_quota: bool,
-    /// Incoming mail that fails DMARC, if the author's domain asks to quarantine or reject it
+    /// Action for incoming mail that fails DMARC, if the author's domain asks to quarantine or reject such
+    /// mail
     #[arg(long, value_enum, value_name = "ACTION")]
     pub dmarc_fail: Option<FailureChoice>,
-    /// Incoming mail that claims to be from a domain of this system, and that nothing confirms
+    /// Action for incoming mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+    /// confirms
     #[arg(long, value_enum, value_name = "ACTION")]
     pub own_domain_unauthenticated: Option<FailureChoice>,
-    /// Score from which incoming mail is junk, from 1 to 100; "default" for the server's setting
+    /// Spam score at or above which incoming mail is junk, from 1 to 100; "default" for the server's setting
     #[arg(long, value_name = "SCORE")]
     pub junk_score: Option<JunkScore>,
-    /// Incoming mail from clients that a block list has
+    /// Action for incoming mail from clients on a block list
     #[arg(long, value_enum, value_name = "ACTION")]
     pub listed_clients: Option<ListedChoice>,
-    /// Replace its rules for incoming mail; once for each rule. The first one that matches decides. Examples:
-    /// "refuse attachment .exe .js", "junk header Subject: casino", "accept sender partner.example"
+    /// Replace the domain's rules for incoming mail. Give this option once for each rule. The first rule that
+    /// matches decides. Examples: "refuse attachment .exe .js", "junk header Subject: casino", "accept sender
+    /// partner.example"
     #[arg(long = "rule", value_name = "RULE", conflicts_with = "no_rules")]
     pub rules: Vec<MailRule>,
-    /// Remove its rules for incoming mail
+    /// Remove the domain's rules for incoming mail
     #[arg(long)]
     pub no_rules: bool,
     /// Ask other servers to send mail only by TLS with a valid certificate (MTA-STS). Begin with "testing", then
     /// publish the records that `sterna domain dns` prints
     #[arg(long, value_enum, value_name = "MODE")]
     pub mta_sts: Option<StsChoice>,
-    /// Require a second factor of all its accounts: a code for the console, app passwords for mail programs
+    /// Require a second factor for all accounts of the domain. They then need a code for the console, and app
+    /// passwords for mail programs
     #[arg(long, conflicts_with = "optional_second_factor")]
     pub require_second_factor: bool,
-    /// Leave it to each account whether it has a second factor
+    /// Let each user decide whether to use a second factor
     #[arg(long)]
     pub optional_second_factor: bool,
     /// Delete messages that have been in Junk or Trash for this many days
@@ -209,16 +214,17 @@ pub struct DomainChanges {
     /// Send no copies to an archive
     #[arg(long)]
     pub no_journal: bool,
-    /// Accept its mail for the server that has its mailboxes: HOST or HOST:PORT
+    /// Accept the domain's mail and relay it to the server that hosts its mailboxes: HOST or HOST:PORT
     #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "no_relay")]
     pub relay_to: Option<RelayTarget>,
-    /// The mailboxes are here from now on
+    /// Stop relaying, and host the domain's mailboxes on this server
     #[arg(long)]
     pub no_relay: bool,
-    /// Replace the list of recipients at that server by the addresses in this file; - for standard input
+    /// Replace the list of recipients for --relay-to with the addresses in this file; `-` reads standard
+    /// input
     #[arg(long, value_name = "FILE")]
     pub recipients: Option<PathBuf>,
-    /// Accept mail for every address, also for those that do not exist there
+    /// Accept mail for every address, even if it does not exist on the server that hosts the mailboxes
     #[arg(long, conflicts_with = "listed_recipients")]
     pub any_recipient: bool,
     /// Accept mail only for the listed recipients
@@ -229,11 +235,12 @@ pub struct DomainChanges {
 /// Mode of a domain's MTA-STS policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum StsChoice {
-    /// No policy. Set "testing" first, and wait for two weeks: until then, others may follow the old policy
+    /// No policy. Before you choose this, set "testing" and wait two weeks, because other servers may follow
+    /// the old policy for that long
     Off,
-    /// Others report failures, and still send the mail
+    /// Other servers report TLS failures, but still send the mail
     Testing,
-    /// Others send mail only by TLS
+    /// Other servers send mail only by TLS
     Enforce,
 }
 
@@ -251,13 +258,13 @@ impl StsChoice {
 /// What happens to mail that fails a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum FailureChoice {
-    /// As the server's settings say
+    /// Use the server's setting
     Default,
-    /// Deliver it, unless other facts speak against it too
+    /// Deliver the mail, unless other checks count against it too
     Accept,
-    /// Deliver it to Junk
+    /// Deliver the mail to Junk
     Junk,
-    /// Refuse it if a second fact speaks against it, else deliver it to Junk
+    /// Refuse the mail if a second check counts against it too; otherwise deliver it to Junk
     Refuse,
 }
 
@@ -273,14 +280,14 @@ impl FailureChoice {
     }
 }
 
-/// What a block list with the client's address means.
+/// What happens to mail from a client on a block list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ListedChoice {
-    /// As the server's settings say
+    /// Use the server's setting
     Default,
-    /// Nothing
+    /// Ignore the listing
     Ignore,
-    /// Add the score of the list
+    /// Add the list's score to the spam score
     Score,
     /// Refuse the mail
     Refuse,

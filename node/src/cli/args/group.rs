@@ -15,10 +15,10 @@ pub enum GroupCommand {
     Add {
         /// Address of the group
         address: TypedAddress,
-        /// Addresses of its owners, which may change it
+        /// Addresses of the owners, who may change the group
         #[arg(long = "owner", required = true, value_delimiter = ',')]
         owners: Vec<TypedAddress>,
-        /// Create a mailing list: members can unsubscribe, and reports go to the owners
+        /// Create a mailing list: members can unsubscribe, and delivery reports go to the owners
         #[arg(long)]
         list: bool,
         /// Addresses of its first members
@@ -48,7 +48,7 @@ pub enum GroupCommand {
         /// Address of the group
         address: Address,
     },
-    /// Add members. Suspended ones get mail again
+    /// Add members. Adding a suspended member resumes delivery to that member
     AddMember(MemberArgs),
     /// Remove members
     #[command(alias = "remove-member")]
@@ -60,22 +60,22 @@ pub enum GroupCommand {
 pub struct GroupChanges {
     /// Address of the group
     pub address: Address,
-    /// Name, which members see
+    /// Display name of the group, which members see
     #[arg(long)]
     pub name: Option<String>,
-    /// Addresses of its owners, in place of the present ones
+    /// Replace the group's owners with these addresses
     #[arg(long = "owner", value_delimiter = ',')]
     pub owners: Vec<TypedAddress>,
-    /// Permitted authors, besides its owners
+    /// Addresses that may write to the group besides its owners
     #[arg(long, value_enum)]
     pub senders: Option<SendersChoice>,
-    /// Further addresses that may write to it, in place of the present ones
+    /// Replace the list of additional addresses that may write to the group
     #[arg(long = "named-sender", value_delimiter = ',', conflicts_with = "no_named_senders")]
     pub named_senders: Vec<TypedAddress>,
-    /// Remove these further addresses
+    /// Empty the list of additional addresses that may write to the group
     #[arg(long)]
     pub no_named_senders: bool,
-    /// Accounts that may use its address as sender
+    /// Accounts that may send with the group's address as sender
     #[arg(long, value_enum)]
     pub send_as: Option<SendAsChoice>,
 }

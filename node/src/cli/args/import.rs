@@ -27,10 +27,10 @@ pub enum ImportCommand {
         what: ImportArgs,
         /// File or folder
         path: PathBuf,
-        /// How lines that begin with "From " are written in messages
+        /// How the file quotes message lines that begin with "From "
         #[arg(long, value_enum, default_value = "rd")]
         quoting: Quoting,
-        /// Mailbox that receives the messages. Default: one with the name of each file
+        /// Mailbox that receives the messages. Default: for each file, a mailbox with the file's name
         #[arg(long, value_name = "NAME")]
         into: Option<MailboxName>,
     },
@@ -57,12 +57,13 @@ pub enum ImportCommand {
 pub struct HmailserverArgs {
     /// hMailServerBackup.xml, from the archive of the backup
     pub file: PathBuf,
-    /// Folder with the messages: DataBackup of the backup, or a copy of the server's Data
+    /// Folder with the messages: the backup's folder DataBackup, or a copy of the server's folder Data
     pub data: PathBuf,
     /// Copy only this domain; can be repeated
     #[arg(long, value_name = "NAME")]
     pub domain: Vec<DomainName>,
-    /// Shared mailbox that receives the public folders. Default: public@ the first domain of the backup
+    /// Shared mailbox that receives the public folders. Default: public@DOMAIN, with the first domain in the
+    /// backup
     #[arg(long, value_name = "ADDRESS")]
     pub public_folders: Option<Address>,
     /// Show what would be created and the number of messages, and change nothing
@@ -75,7 +76,7 @@ pub struct HmailserverArgs {
 pub struct ImportArgs {
     /// Account that receives the mail
     pub account: Address,
-    /// Leave out this folder and those below it; can be repeated. Name as --dry-run shows it
+    /// Leave out this folder and those below it; can be repeated. Write the name as --dry-run shows it
     #[arg(long, value_name = "FOLDER")]
     pub exclude: Vec<String>,
     /// Show folders and number of new messages, and copy nothing
@@ -97,19 +98,20 @@ pub struct ImapServerArgs {
     /// Read the password from the first line of standard input
     #[arg(long)]
     pub password_stdin: bool,
-    /// File with an OAuth access token, as Microsoft 365 needs. It is read again for each connection
+    /// File with an OAuth access token, which Microsoft 365 requires. The file is read again for each
+    /// connection
     #[arg(long, value_name = "FILE", conflicts_with_all = ["password_file", "password_stdin"])]
     pub oauth_file: Option<PathBuf>,
-    /// Protection of the connection
+    /// How the connection is encrypted
     #[arg(long, value_enum, default_value = "tls")]
     pub security: Security,
-    /// Port. Default: 993, or 143 without --security tls
+    /// Port. Default: 993 with --security tls, otherwise 143
     #[arg(long)]
     pub port: Option<u16>,
     /// PEM file with a CA certificate to trust, besides those of the system
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
-    /// Accept any certificate, also an expired one or that of another name
+    /// Accept any certificate, even if it has expired or is for another name
     #[arg(long)]
     pub any_certificate: bool,
 }

@@ -13,7 +13,8 @@ pub struct MigrateArgs {
     /// Copy in advance while the old servers run, without switching over
     #[arg(long)]
     pub ahead: bool,
-    /// Reactivate the old installation; mail that arrived at the new one since is not copied back
+    /// Reactivate the old installation. Mail that has arrived at the new installation in the meantime is not
+    /// copied back
     #[arg(long, conflicts_with_all = ["to", "ahead"])]
     pub undo: bool,
 }

@@ -27,7 +27,7 @@ pub enum QueueCommand {
     Retry(QueueSelection),
     /// Send a message, or all that match, to another address instead of its waiting recipients
     Redirect {
-        /// New address; or a domain, to keep the part before the "@"
+        /// New address, or a domain. With a domain, each recipient keeps the part before the "@"
         #[arg(long, value_name = "ADDRESS")]
         to: String,
         /// The messages.
@@ -55,22 +55,23 @@ pub struct QueueSelection {
 /// Selects messages. They must match everything that is given.
 #[derive(Debug, Default, Args)]
 pub struct QueueFilter {
-    /// Only from this address or domain; "<>" for reports
+    /// Only messages from this address or domain; "<>" selects delivery reports
     #[arg(long, value_name = "ADDRESS")]
     pub sender: Option<String>,
-    /// Only with a waiting recipient at this address or domain
+    /// Only messages with a waiting recipient at this address or domain
     #[arg(long, value_name = "ADDRESS")]
     pub recipient: Option<String>,
-    /// Only with a waiting recipient in this domain, or one that this server deferred
+    /// Only messages with a waiting recipient that is in this domain, or that the server with this name has
+    /// deferred
     #[arg(long, value_name = "DOMAIN")]
     pub destination: Option<String>,
     /// Only messages at least this old, for example 30m, 2h or 3d
     #[arg(long, value_name = "AGE", value_parser = moment::age)]
     pub older_than: Option<Duration>,
-    /// Only with this text in the status or reply of the last failed attempt
+    /// Only messages with this text in the status or reply of the last failed attempt
     #[arg(long, value_name = "TEXT")]
     pub error: Option<String>,
-    /// Only in this state
+    /// Only messages in this state
     #[arg(long, value_enum)]
     pub state: Option<QueueState>,
 }

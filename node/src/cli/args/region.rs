@@ -10,21 +10,22 @@ use sterna_storage::types::QueueId;
 pub enum RegionCommand {
     /// Show the region of this node, and the mail that it holds for the primary region
     Status,
-    /// Make this region the primary one after the old primary region is lost for good; without --accept-loss it
-    /// only shows what this node, a standby, has. Stop the server first
+    /// Make this region the primary one after the old primary region is permanently lost. Run this on a
+    /// standby, and stop its server first. Without --accept-loss the command only shows what data the standby
+    /// has
     Promote {
-        /// Continue with this node as the whole cluster; what it had not copied yet is lost
+        /// Continue with this node as the whole cluster. Data that the node has not copied yet is lost
         #[arg(long)]
         accept_loss: bool,
     },
-    /// Rehearse the promotion of this standby without changing anything: say what would be lost now, how long a promotion
-    /// would take, and what other mail servers would find. Fails if there are problems
+    /// Rehearse the promotion of this standby without changing anything. Shows what would be lost now, how
+    /// long a promotion would take, and what other mail servers would find. Fails if there are problems
     Drill {
         /// PEM file with a CA that is trusted in addition to the system's
         #[arg(long, value_name = "FILE")]
         authority: Option<PathBuf>,
     },
-    /// Add the mail to this region that a former primary one has accepted alone after this region was promoted. Can be
+    /// Add the mail that only the former primary region accepted after this region was promoted. Can be
     /// repeated
     Merge {
         /// Data folder of a stopped node of the former primary region, copied to this machine
@@ -36,7 +37,7 @@ pub enum RegionCommand {
     },
     /// List the messages that this node holds for the primary region, oldest first
     Held,
-    /// Hand over a message again that the primary region has refused
+    /// Retry the handover of a message that the primary region has refused
     Retry {
         /// Queue id
         id: QueueId,

@@ -6,7 +6,7 @@ use sterna_storage::types::Address;
 /// `sterna search`
 #[derive(Debug, Subcommand)]
 pub enum SearchCommand {
-    /// Show how much of an account's mail is indexed, or how many mailboxes wait to be
+    /// Show how much of an account's mail is indexed, or how many mailboxes are waiting for indexing
     Status {
         /// Address of the account
         account: Option<Address>,

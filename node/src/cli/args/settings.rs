@@ -12,7 +12,7 @@ pub enum SettingsCommand {
     Show,
     /// Change settings
     Set {
-        /// Domain of login names without @
+        /// Domain that is assumed for login names without @
         #[arg(long)]
         default_domain: Option<DomainName>,
         /// Deliver mail for <postmaster>, the address without a domain, to this address

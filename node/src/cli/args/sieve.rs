@@ -41,7 +41,7 @@ pub enum SieveCommand {
         /// Name of the script
         name: String,
     },
-    /// Store a script, in place of one with the same name
+    /// Store a script. It replaces any script with the same name
     Put {
         /// Address of the account, or a domain
         owner: ScriptOwner,
@@ -52,17 +52,18 @@ pub enum SieveCommand {
         /// Make it the active script
         #[arg(long)]
         activate: bool,
-        /// Make it the one that runs after the scripts of the domain's accounts
+        /// Make it the domain's script that runs after the scripts of the domain's accounts
         #[arg(long, conflicts_with = "activate")]
         activate_after: bool,
     },
-    /// Choose the script that filters the mail of an account, or of a domain before the scripts of its accounts
+    /// Choose the active script of an account or domain. A domain's script runs before the scripts of its
+    /// accounts
     Activate {
         /// Address of the account, or a domain
         owner: ScriptOwner,
-        /// Name of the script. Without it, no script is active
+        /// Name of the script. Without a name, no script is active
         name: Option<String>,
-        /// Choose the one that runs after the scripts of the domain's accounts, if they keep the message
+        /// Choose the domain's script that runs after the scripts of its accounts, if those keep the message
         #[arg(long)]
         after: bool,
     },

@@ -8,7 +8,8 @@ use crate::cli::moment::Moment;
 /// `sterna trace`
 #[derive(Debug, Args)]
 pub struct TraceArgs {
-    /// Queue id, as in the reply that the sending client got and in the log: shows all steps of that message
+    /// Show all steps of the message with this queue id. The id is in the log, and in the reply that the
+    /// sending client got
     #[arg(conflicts_with_all = ["sender", "recipient", "message_id", "since", "until", "limit"])]
     pub id: Option<QueueId>,
     /// Address or domain of the sender, in the envelope or in From
@@ -20,14 +21,14 @@ pub struct TraceArgs {
     /// Message-ID from the header
     #[arg(long, value_name = "ID")]
     pub message_id: Option<String>,
-    /// Only messages that arrived since then: an age such as 30m, 2h or 3d, or a time such as 2027-01-31 or
-    /// 2027-01-31T14:00 (UTC)
+    /// Only messages that arrived since this time: an age such as 30m, 2h or 3d, or a time such as 2027-01-31
+    /// or 2027-01-31T14:00 (UTC)
     #[arg(long, value_name = "TIME")]
     pub since: Option<Moment>,
-    /// Only messages that arrived until then
+    /// Only messages that arrived up to this time
     #[arg(long, value_name = "TIME")]
     pub until: Option<Moment>,
-    /// Maximum number of messages, newest first
+    /// Maximum number of messages to show. The newest come first
     #[arg(long, default_value_t = 100, value_name = "NUMBER")]
     pub limit: usize,
 }

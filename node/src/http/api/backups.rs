@@ -30,7 +30,7 @@ use crate::http::types::{
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(in crate::http) struct RunQuery {
-    /// Accept an empty target although earlier backups were there.
+    /// Accept an empty folder or bucket, even though it held backups before.
     new_target: bool,
 }
 
@@ -53,9 +53,9 @@ pub(in crate::http) struct RestoreQuery {
     folder: Option<String>,
     /// Only the message with this Message-ID.
     message_id: Option<String>,
-    /// Milliseconds since 1970: the last backup that is not younger.
+    /// Use the last backup made at or before this time, in milliseconds since 1970.
     at: Option<i64>,
-    /// Mailbox below which all messages are restored, also those that are not missing.
+    /// Restore all messages, not only the missing ones, into mailboxes below this one.
     into: Option<String>,
 }
 

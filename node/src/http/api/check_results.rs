@@ -21,7 +21,7 @@ use crate::limits::{ADMIN_PAGE_ITEMS, DOCTOR_PAGE_SUBJECTS, DOCTOR_TEXT_OCTETS};
 pub(in crate::http) struct SubjectView {
     /// The domain or host, or `server`.
     subject: String,
-    /// Problems first.
+    /// The findings, with problems first.
     findings: Vec<StoredFindingView>,
 }
 
@@ -32,7 +32,7 @@ struct StoredFindingView {
     finding: Finding,
     /// Number of runs in a row with this result.
     runs: u32,
-    /// Whether it causes an alert.
+    /// Whether the finding causes an alert.
     alert: bool,
 }
 

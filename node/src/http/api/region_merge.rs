@@ -22,7 +22,7 @@ pub(in crate::http) struct MergeQuery {
     /// Data folder of a stopped node of the former primary region, on this machine.
     #[schemars(with = "String")]
     data: PathBuf,
-    /// Count the messages only.
+    /// Only count the messages, and add none.
     #[serde(default)]
     dry_run: bool,
 }

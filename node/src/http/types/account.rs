@@ -14,31 +14,31 @@ use super::typed_address::TypedAddress;
 /// An account.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AccountView {
-    /// Never reused.
+    /// Id of the account; never reused.
     pub id: u64,
-    /// Its address and login.
+    /// Address of the account, which is also its login name.
     #[schemars(with = "String")]
     pub address: Address,
     /// The person's name.
     pub name: String,
-    /// Whether it may log in.
+    /// Whether the account may log in.
     pub enabled: bool,
-    /// Whether it has a password.
+    /// Whether the account has a password in Sterna. A password in LDAP or SQL does not count.
     pub has_password: bool,
     /// Quota of the account.
     pub quota_octets: Option<u64>,
     /// Addresses to which its mail is forwarded.
     #[schemars(with = "Vec<String>")]
     pub forward: Vec<Address>,
-    /// Whether forwarded mail is kept as well.
+    /// Whether the account keeps a copy of forwarded mail.
     pub keep_copy: bool,
     /// When it was created, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub created: Timestamp,
-    /// Maximum recipients at other systems within a day; absent if the configured number applies.
+    /// Maximum number of external recipients per day; absent if `smtp.recipients_per_day` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipients_per_day: Option<u32>,
-    /// Until when its temporary password is valid; absent without one.
+    /// When the temporary password expires; absent if the account has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i64>")]
     pub temporary_password_expires: Option<Timestamp>,
@@ -91,7 +91,7 @@ pub struct NewAccountView {
     /// Password. Without one the account cannot log in yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// Password hash instead of a password: argon2, or that of another mail server.
+    /// Password hash to use instead of a password: argon2, or a hash from another mail server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_hash: Option<String>,
     /// Quota of the account.
@@ -102,21 +102,21 @@ pub struct NewAccountView {
     pub shared: bool,
 }
 
-/// Changes to an account: absent fields keep their value, `null` removes it.
+/// Changes to an account. An absent field keeps its value, and `null` removes the value.
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccountChange {
     /// The person's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Whether it may log in.
+    /// Whether the account may log in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// The password.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub password: Option<Option<String>>,
-    /// A second password, which is valid for a day, for a tool that copies the account's mail.
+    /// A second password for a tool that copies the account's mail. It is valid for one day.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub temporary_password: Option<Option<String>>,
@@ -128,13 +128,13 @@ pub struct AccountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<AddressText>>")]
     pub forward: Option<Vec<TypedAddress>>,
-    /// Whether forwarded mail is kept as well.
+    /// Whether the account keeps a copy of forwarded mail.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_copy: Option<bool>,
-    /// Whether it is a shared mailbox. One that becomes shared loses its password.
+    /// Whether the account is a shared mailbox. An account loses its password when it becomes shared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shared: Option<bool>,
-    /// Maximum recipients at other systems within a day; `null` for the configured number.
+    /// Maximum number of external recipients per day; `null` to use `smtp.recipients_per_day`.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<u32>")]
     pub recipients_per_day: Option<Option<u32>>,
@@ -147,7 +147,7 @@ pub struct AccountQuery {
     /// Domain, or a domain alias.
     #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
-    /// Part of the address or of the person's name, in any case.
+    /// Part of the address or of the person's name; case is ignored.
     pub search: Option<String>,
     /// `next` of the previous page.
     pub after: Option<String>,
@@ -155,13 +155,13 @@ pub struct AccountQuery {
     pub limit: Option<usize>,
 }
 
-/// A new password, which the account itself chooses.
+/// A user's change of their own password.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PasswordChange {
-    /// The password so far.
+    /// The current password.
     pub current: String,
-    /// The new one.
+    /// The new password.
     pub new: String,
 }
 

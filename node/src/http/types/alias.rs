@@ -41,10 +41,10 @@ pub struct AliasDetails {
     /// Addresses that receive its mail.
     #[schemars(with = "Vec<AddressText>")]
     pub targets: Vec<TypedAddress>,
-    /// Whether it is a personal alias of the account to which it leads; absent if not.
+    /// Whether this is a personal alias, which its target account has created; absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
-    /// When it is deleted, in milliseconds since 1970; absent if never.
+    /// When the alias expires and is deleted, in milliseconds since 1970; absent if it does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
@@ -63,7 +63,7 @@ pub struct PersonalAliasView {
     /// The address.
     #[schemars(with = "String")]
     pub address: Address,
-    /// When it is deleted, in milliseconds since 1970; `null`: never.
+    /// When the alias expires and is deleted, in milliseconds since 1970; `null` if it does not expire.
     #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
 }
@@ -77,9 +77,9 @@ impl From<PersonalAlias> for PersonalAliasView {
 /// The personal aliases of an account.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct PersonalAliasesView {
-    /// All of them, by address.
+    /// The aliases, sorted by address.
     pub items: Vec<PersonalAliasView>,
-    /// How many its domain allows.
+    /// Number of personal aliases that the domain allows for each account.
     pub allowed: u32,
 }
 
@@ -87,9 +87,9 @@ pub struct PersonalAliasesView {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NewPersonalAliasView {
-    /// Up to 32 ASCII letters and digits with which its address begins. A random part follows.
+    /// Start of the address: up to 32 ASCII letters and digits. The server appends a random part.
     pub name: Option<String>,
-    /// Days after which it is deleted, from 1 to 3650; by default never.
+    /// Days until the alias is deleted, from 1 to 3650. By default it does not expire.
     pub days: Option<u32>,
 }
 
@@ -98,10 +98,10 @@ pub struct NewPersonalAliasView {
 pub struct ResolutionView {
     /// Whether the domain is local.
     pub local: bool,
-    /// Accounts that receive it.
+    /// Accounts that receive mail for the address.
     #[schemars(with = "Vec<String>")]
     pub accounts: Vec<Address>,
-    /// Other addresses to which it is forwarded.
+    /// Other addresses to which that mail is forwarded.
     #[schemars(with = "Vec<String>")]
     pub forwards: Vec<Address>,
 }

@@ -9,19 +9,19 @@ use super::text_schemas::DomainText;
 /// A token, without its secret.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ApiTokenView {
-    /// Identifies it.
+    /// Id of the token.
     pub id: String,
-    /// Name that its owner has chosen.
+    /// Name that the token's owner has chosen.
     pub name: String,
     /// When it was created, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub created: Timestamp,
-    /// Until when it is valid, in milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub expires: Timestamp,
-    /// Whether it may change nothing.
+    /// Whether the token is limited to reading.
     pub read_only: bool,
-    /// The only domains that it may administer; `null`: all that the account may.
+    /// Domains to which the token is limited; `null` if it covers all domains that the account administers.
     #[schemars(with = "Option<Vec<DomainText>>")]
     pub domains: Option<Vec<DomainName>>,
 }
@@ -30,14 +30,14 @@ pub struct ApiTokenView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewApiTokenView {
-    /// Name, such as that of a program.
+    /// Name of the token, for example the name of the program that uses it.
     pub name: String,
-    /// Days for which it is valid: 90 by default, 366 at most.
+    /// Days until the token expires: 90 by default, 366 at most.
     pub days: Option<u32>,
-    /// Whether it may change nothing.
+    /// Whether to limit the token to reading.
     #[serde(default)]
     pub read_only: bool,
-    /// The only domains that it may administer.
+    /// Domains to which the token is limited.
     #[schemars(with = "Option<Vec<DomainText>>")]
     pub domains: Option<Vec<DomainName>>,
 }
@@ -45,9 +45,9 @@ pub struct NewApiTokenView {
 /// A new token. It is returned only once.
 #[derive(Serialize, JsonSchema)]
 pub struct NewApiTokenReply {
-    /// What follows `Authorization: Bearer`.
+    /// The secret, which clients send in the header `Authorization: Bearer`.
     pub token: String,
-    /// Its other properties.
+    /// The other properties of the token.
     #[serde(flatten)]
     pub view: ApiTokenView,
 }

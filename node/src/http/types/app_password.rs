@@ -13,20 +13,20 @@ use crate::limits;
 /// An app password, without the password.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AppPasswordView {
-    /// Identifies it.
+    /// Id of the app password.
     pub id: String,
     /// Name that its owner has chosen.
     pub name: String,
     /// When it was created, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub created: Timestamp,
-    /// When it was last used, to the hour; `null`: never.
+    /// When it was last used, to the hour; `null` if it was never used.
     #[schemars(with = "Option<i64>")]
     pub last_used: Option<Timestamp>,
-    /// The only protocols in which it works; `null`: all.
+    /// Protocols to which the app password is limited; `null` if it works in all.
     #[schemars(with = "Option<Vec<ProtocolText>>")]
     pub protocols: Option<Vec<String>>,
-    /// When it stops working, in milliseconds since 1970; `null`: never.
+    /// When it expires, in milliseconds since 1970; `null` if it does not expire.
     #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
 }
@@ -44,13 +44,13 @@ impl From<AppPassword> for AppPasswordView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewAppPasswordView {
-    /// Name, such as that of a phone.
+    /// Name of the app password, for example the name of the phone that uses it.
     pub name: String,
-    /// The only protocols in which it works. Default: all.
+    /// Protocols to which the app password is limited. By default it works in all.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<ProtocolText>>", length(min = 1))]
     pub protocols: Option<Vec<Protocol>>,
-    /// Days for which it works. Default: until it is deleted.
+    /// Days until the app password expires. By default it does not expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = limits::APP_PASSWORD_MAX_DAYS))]
     pub days: Option<u32>,
@@ -61,7 +61,7 @@ pub struct NewAppPasswordView {
 pub struct NewAppPasswordReply {
     /// The password.
     pub password: String,
-    /// Its other properties.
+    /// The other properties of the app password.
     #[serde(flatten)]
     pub view: AppPasswordView,
 }

@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage::types::Timestamp;
 
-/// A change, or a use of the right to read the mail of others.
+/// An entry of the audit log: a change, or an access to the mail of another account.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AuditView {
-    /// Identifies it.
+    /// Id of the entry.
     pub id: String,
     /// When it happened, in milliseconds since 1970.
     #[schemars(with = "i64")]
@@ -16,17 +16,17 @@ pub struct AuditView {
     pub actor: String,
     /// IP address of the client.
     pub client: String,
-    /// What the client calls itself.
+    /// Name by which the client program identified itself.
     pub program: String,
     /// Route that was used, such as `PATCH /accounts/{address}`.
     pub action: String,
-    /// The same in words.
+    /// Description of the action in words.
     pub summary: String,
     /// Addresses and domains that are affected.
     pub objects: Vec<String>,
     /// What has changed.
     pub changes: Vec<AuditValueView>,
-    /// Whether the actor has read the mail of another account, or has made a change that lets it do so.
+    /// Whether the actor read the mail of another account, or made a change that gives access to that mail.
     #[serde(default)]
     pub mail_access: bool,
 }
@@ -34,11 +34,11 @@ pub struct AuditView {
 /// A changed field.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AuditValueView {
-    /// Its name.
+    /// Name of the field.
     pub field: String,
-    /// Value before; `null`: none.
+    /// Value before the change; `null` if there was none.
     pub old: Option<String>,
-    /// Value after; `null`: none. Secrets are `(hidden)`.
+    /// Value after the change; `null` if there is none. Secrets appear as `(hidden)`.
     pub new: Option<String>,
 }
 
@@ -48,7 +48,7 @@ pub struct AuditValueView {
 pub struct AuditQuery {
     /// Address of the account that has made the change, or `admin token`.
     pub actor: Option<String>,
-    /// Address or domain that is affected. A domain stands for its addresses too.
+    /// Address or domain that is affected. A domain also matches all its addresses.
     pub object: Option<String>,
     /// Earliest time, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]

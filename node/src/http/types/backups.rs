@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct BackupsView {
     /// Name of the folder or bucket.
     pub store: String,
-    /// Why the last attempt failed; absent if it did not.
+    /// Why the last backup failed; absent if it succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailedBackupView>,
     /// All complete backups, oldest first.
@@ -20,30 +20,32 @@ pub struct BackupsView {
 pub struct FailedBackupView {
     /// When it failed, in milliseconds since 1970.
     pub at: i64,
-    /// Why.
+    /// Why it failed.
     pub reason: String,
 }
 
 /// A complete backup.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StoredBackupView {
-    /// The moment to which it can restore, in milliseconds since 1970.
+    /// Time of the state that the backup restores, in milliseconds since 1970.
     pub at: i64,
-    /// `good`; `incomplete` if message bodies were missing already; `damaged` if its list cannot be read.
+    /// `good`; `incomplete` if message bodies were already missing when the backup was made; `damaged` if the
+    /// list of its contents cannot be read.
     pub state: String,
     /// Number of accounts.
     pub accounts: u64,
     /// Number of messages.
     pub messages: u64,
-    /// Octets of everything that it needs, including what it shares with other backups.
+    /// Size of all data that the backup needs, including data that it shares with other backups.
     pub octets: u64,
-    /// Octets that it has added.
+    /// Size of the data that this backup added.
     pub written_octets: u64,
-    /// How long it took.
+    /// How long the backup took.
     pub seconds: u64,
-    /// Whether all metadata is of one moment.
+    /// Whether all metadata was read at one point in time. If not, mail that was moved or delivered during
+    /// the backup may be missing.
     pub exact: bool,
-    /// Objects with message bodies that were missing.
+    /// Number of objects with message bodies that were missing when the backup was made.
     pub missing_objects: u64,
 }
 
@@ -56,7 +58,7 @@ pub struct BackupVerificationView {
     pub pieces: u64,
     /// Objects with message bodies checked.
     pub objects: u64,
-    /// Their octets.
+    /// Size of these objects.
     pub octets: u64,
     /// Number of problems found.
     pub problem_count: u64,
@@ -67,7 +69,7 @@ pub struct BackupVerificationView {
 /// A damaged or missing object.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct BackupProblemView {
-    /// The earliest backup that needs it, in milliseconds since 1970.
+    /// Time of the earliest backup that needs the object, in milliseconds since 1970.
     pub at: i64,
     /// What is damaged.
     pub problem: String,
@@ -76,9 +78,9 @@ pub struct BackupProblemView {
 /// Result of a restore.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RestoredView {
-    /// The backup, in milliseconds since 1970.
+    /// Time of the backup that was used, in milliseconds since 1970.
     pub at: i64,
-    /// Whether the account was deleted and is created again.
+    /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
     /// Messages restored.
     pub restored: u64,
@@ -93,8 +95,8 @@ pub struct RestoredMailboxView {
     pub name: String,
     /// Messages restored.
     pub restored: u64,
-    /// Messages that the account had.
+    /// Messages that were skipped because the account already had them.
     pub present: u64,
-    /// Messages that cannot be read in the backup.
+    /// Messages that could not be read from the backup.
     pub unreadable: u64,
 }

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 pub struct BodiesView {
     /// Name of the folder or bucket.
     pub store: String,
-    /// Whether it is unavailable.
+    /// Whether the folder or bucket is unavailable.
     pub away: bool,
     /// Bodies that wait to be packed.
     pub staged: u64,
-    /// Their size, compressed.
+    /// Compressed size of these bodies.
     pub staged_octets: u64,
-    /// Requests of this node since it started.
+    /// Requests that this node has sent to the object store since it started.
     pub requests: Vec<RequestsView>,
     /// Cost of these requests at the list price of S3 Standard, in millionths of a dollar, without storage
     /// and traffic.

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage::types::Timestamp;
 
-/// Query of the checks of the server.
+/// Options for checking the server.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 pub struct ChecksQuery {
     /// Whether to check the mail hosts too; true by default.
@@ -14,20 +14,20 @@ pub struct ChecksQuery {
 /// The last run of all checks on the server.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct LastRunView {
-    /// When it started, in milliseconds since 1970; `None` before the first run.
+    /// When it started, in milliseconds since 1970; `null` before the first run.
     #[schemars(with = "Option<i64>")]
     pub started: Option<Timestamp>,
-    /// The node that ran it; `None` outside a cluster.
+    /// The node that ran the checks; `null` outside a cluster.
     pub node: Option<u64>,
-    /// Number of domains and domain aliases that it checked.
+    /// Number of domains and domain aliases that were checked.
     pub domains: u64,
-    /// Problems that are not accepted.
+    /// Number of problems, not counting accepted ones.
     pub problems: u64,
-    /// Checks without a result that are not accepted.
+    /// Number of checks that had no result, not counting accepted ones.
     pub unknown: u64,
     /// Accepted findings.
     pub accepted: u64,
-    /// Those of `problems` and `unknown` that were equal in three runs.
+    /// Number of findings in `problems` and `unknown` that were the same in three runs in a row.
     pub alerts: u64,
 }
 
@@ -43,7 +43,7 @@ pub struct FindingsQuery {
     pub attention: Option<bool>,
 }
 
-/// A finding that is accepted until its value changes.
+/// A finding that an administrator has accepted. The acceptance ends when the value that was found changes.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptanceView {

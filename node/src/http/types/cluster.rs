@@ -8,9 +8,9 @@ use sterna_storage::types::Timestamp;
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewTokenView {
-    /// Number of nodes that it admits.
+    /// Number of nodes that can join with the token.
     pub uses: u32,
-    /// How long it is valid.
+    /// How long the token is valid.
     pub lifetime_seconds: u64,
 }
 
@@ -31,7 +31,7 @@ pub struct TokenView {
 /// Result of revoking all join tokens.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RevokedTokensView {
-    /// How many were valid.
+    /// Number of valid tokens that were revoked.
     pub tokens: u64,
 }
 
@@ -59,17 +59,19 @@ pub struct NodeView {
     pub id: u64,
     /// Address for calls from other nodes.
     pub address: String,
-    /// `member`, `frontend`, `removed`, or `old copy` until the others have copied their state to the node.
+    /// `member`, `frontend`, `removed` or `old copy`. A node has the state `old copy` until the other nodes
+    /// have copied their state to it.
     pub state: String,
-    /// Whether the responding node can reach it; `None` for a removed one.
+    /// Whether the responding node can reach this node; `null` for a removed node.
     pub answers: Option<bool>,
-    /// When its certificate expires, which it renews itself; `None` if the node list cannot be read.
+    /// When the node's certificate expires; `null` if the node list cannot be read. The node renews the
+    /// certificate itself.
     #[schemars(with = "Option<i64>")]
     pub certified_until: Option<Timestamp>,
-    /// When it joined; `None` if the node list cannot be read.
+    /// When it joined; `null` if the node list cannot be read.
     #[schemars(with = "Option<i64>")]
     pub joined: Option<Timestamp>,
-    /// Its region; `None` if it states none.
+    /// Region of the node; `null` if its configuration names none.
     #[serde(default)]
     pub region: Option<String>,
 }
@@ -91,6 +93,6 @@ pub struct GroupView {
     pub learners: Vec<u64>,
     /// Log entries that the responding node has applied.
     pub applied_entries: u64,
-    /// Why the responding node does not serve the group, if it does not.
+    /// Why the responding node does not serve the group; `null` if it serves the group.
     pub trouble: Option<String>,
 }

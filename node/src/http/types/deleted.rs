@@ -12,7 +12,7 @@ use super::text_schemas::MailboxText;
 pub struct DeletedMailView {
     /// Id of the mailbox.
     pub id: u64,
-    /// Its name; the last one if it was deleted.
+    /// Name of the mailbox. For a deleted mailbox, this is the last name that it had.
     #[schemars(with = "MailboxText")]
     pub name: MailboxName,
     /// Its UIDVALIDITY.
@@ -36,7 +36,7 @@ impl From<DeletedMail> for DeletedMailView {
 /// A message that can be restored.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DeletedMessageView {
-    /// The UID that it had.
+    /// UID that the message had before it was deleted.
     pub uid: u32,
     /// When it was deleted, in milliseconds since 1970.
     #[schemars(with = "i64")]
@@ -52,16 +52,17 @@ pub struct DeletedMessageView {
     pub size_octets: u64,
 }
 
-/// Which deleted messages of a mailbox to restore. Without a field: all.
+/// Selects the deleted messages of a mailbox to restore. An empty request restores all of them.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct UndeleteRequest {
-    /// Only those with these UIDs.
+    /// Restore only the messages with these UIDs.
     pub uids: Option<Vec<u32>>,
-    /// Only those deleted since then, in milliseconds since 1970.
+    /// Restore only messages that were deleted since this time, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
-    /// Mailbox that receives them, by default the one with their mailbox's name. It is created if necessary.
+    /// Mailbox that receives the messages; it is created if necessary. Default: the mailbox with the name of
+    /// the one from which they were deleted.
     #[schemars(with = "Option<MailboxText>")]
     pub into: Option<MailboxName>,
     /// `next` of the previous response.
@@ -73,7 +74,7 @@ pub struct UndeleteRequest {
 pub struct UndeletedView {
     /// Number of messages.
     pub restored: u64,
-    /// Mailbox that has them.
+    /// Mailbox that received the messages.
     #[schemars(with = "MailboxText")]
     pub mailbox: MailboxName,
     /// Value of `after` for the next request; absent if nothing is left.
@@ -81,7 +82,7 @@ pub struct UndeletedView {
     pub next: Option<u32>,
 }
 
-/// Whether all deleted mail of an account is kept.
+/// State of an account's legal hold, which keeps all mail that the account deletes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct HoldView {
     /// Whether the account is under a legal hold.
@@ -89,7 +90,7 @@ pub struct HoldView {
     /// When the hold began, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]
     pub created: Option<Timestamp>,
-    /// What the administrator has noted.
+    /// The administrator's note on the hold.
     pub reason: Option<String>,
 }
 

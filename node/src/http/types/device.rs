@@ -7,7 +7,7 @@ use sterna_storage::types::Timestamp;
 /// A session in a browser.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct BrowserSessionView {
-    /// Identifies it.
+    /// Id of the session.
     pub id: String,
     /// When the account logged in, in milliseconds since 1970.
     #[schemars(with = "i64")]
@@ -15,33 +15,34 @@ pub struct BrowserSessionView {
     /// When the session ends, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub expires: Timestamp,
-    /// IP address of the login; `null` if an earlier release has begun the session.
+    /// IP address of the login; `null` if the session was started by an earlier release that did not record
+    /// it.
     pub source: Option<String>,
-    /// What the browser calls itself (`User-Agent`).
+    /// The browser's `User-Agent`.
     pub client: String,
-    /// Whether this request belongs to the session.
+    /// Whether the current request was made in this session.
     pub current: bool,
 }
 
-/// The last login of a mail program with one protocol, address and credential.
+/// The most recent login of a mail program for one combination of protocol, IP address and credential.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct RecentLoginView {
     /// `imap`, `pop3`, `smtp`, `managesieve` or `jmap`.
     pub protocol: String,
     /// IP address of the program.
     pub source: String,
-    /// When, in milliseconds since 1970. Further logins within 15 minutes may be missing.
+    /// Time of the login, in milliseconds since 1970. Further logins within 15 minutes may not be recorded.
     #[schemars(with = "i64")]
     pub at: Timestamp,
-    /// What it has logged in with.
+    /// Kind of credential that the program used.
     pub credential: CredentialView,
-    /// Id of the app password, if it was one.
+    /// Id of the app password, if the program used one.
     pub app_password_id: Option<String>,
     /// Name of that app password, unless it is deleted.
     pub app_password_name: Option<String>,
 }
 
-/// What a mail program has logged in with.
+/// Kind of credential with which a mail program has logged in.
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CredentialView {
@@ -70,7 +71,7 @@ pub struct ClientSetupView {
     pub profile: String,
     /// Whether the profile is signed with the server's certificate.
     pub profile_signed: bool,
-    /// Where a device gets the profile without a login; `null` without `public.https`.
+    /// URL at which a device can download the profile without a login; `null` if `public.https` is not set.
     pub profile_url: Option<String>,
     /// That URL as a QR code: an SVG image.
     pub profile_image: Option<String>,

@@ -24,10 +24,10 @@ pub struct DomainView {
     pub name: DomainName,
     /// Whether it accepts mail and logins.
     pub enabled: bool,
-    /// Receives mail to unknown addresses.
+    /// Address that receives mail for unknown addresses of the domain.
     #[schemars(with = "Option<String>")]
     pub catch_all: Option<Address>,
-    /// Receives mail to `postmaster@` and `abuse@`.
+    /// Address that receives mail for `postmaster@` and `abuse@`.
     #[schemars(with = "Option<String>")]
     pub contact: Option<Address>,
     /// Quota of all its accounts together.
@@ -37,19 +37,21 @@ pub struct DomainView {
     /// When it was created, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub created: Timestamp,
-    /// For mail that fails DMARC: `accept`, `junk` or `refuse`. Like the next three, `null` means: as the
-    /// server's settings say.
+    /// Action for mail that fails DMARC: `accept`, `junk` or `refuse`. `null` if the server's setting
+    /// applies.
     #[serde(default)]
     #[schemars(with = "Option<FailureActionText>")]
     pub dmarc_fail: Option<FailureAction>,
-    /// For mail that claims to be from a domain of this system, and that nothing confirms.
+    /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+    /// confirms. `null` if the server's setting applies.
     #[serde(default)]
     #[schemars(with = "Option<FailureActionText>")]
     pub own_domain_unauthenticated: Option<FailureAction>,
-    /// Score from which mail is junk.
+    /// Spam score at or above which mail is junk. `null` if the server's setting applies.
     #[serde(default)]
     pub junk_score: Option<f64>,
-    /// For mail from clients that a block list has: `ignore`, `score` or `refuse`.
+    /// Action for mail from clients on a block list: `ignore`, `score` or `refuse`. `null` if the server's
+    /// setting applies.
     #[serde(default)]
     #[schemars(with = "Option<ListedActionText>")]
     pub listed_clients: Option<ListedAction>,
@@ -57,11 +59,11 @@ pub struct DomainView {
     #[serde(default)]
     #[schemars(with = "Option<StsModeText>")]
     pub mta_sts: Option<StsMode>,
-    /// The server that has its mailboxes, as `HOST:PORT`; `null` if they are here.
+    /// The server that hosts the domain's mailboxes, as `HOST:PORT`; `null` if Sterna hosts them.
     #[serde(default)]
     #[schemars(with = "Option<RelayText>")]
     pub relay_to: Option<RelayTarget>,
-    /// Whether that server gets mail to every address, not only to the listed recipients.
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(default)]
     pub any_recipient: bool,
     /// Whether all its accounts must have a second factor.
@@ -70,7 +72,7 @@ pub struct DomainView {
     /// Days after which messages in Junk and Trash are deleted; `null`: never.
     #[serde(default)]
     pub trash_days: Option<u32>,
-    /// Gets a copy of all mail from and to its accounts.
+    /// Address that receives a copy of all mail from and to the domain's accounts.
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub journal: Option<Address>,
@@ -78,7 +80,7 @@ pub struct DomainView {
     #[serde(default)]
     #[schemars(with = "Vec<RuleText>")]
     pub rules: Vec<MailRule>,
-    /// Personal aliases that each of its accounts may create.
+    /// Number of personal aliases that each account of the domain may create.
     #[serde(default)]
     pub personal_aliases: u32,
 }
@@ -135,38 +137,38 @@ pub struct NewDomainView {
     /// Its name.
     #[schemars(with = "DomainText")]
     pub name: DomainName,
-    /// Receives mail to unknown addresses.
+    /// Address that receives mail for unknown addresses of the domain.
     #[serde(default)]
     #[schemars(with = "Option<AddressText>")]
     pub catch_all: Option<TypedAddress>,
-    /// Receives mail to `postmaster@` and `abuse@`.
+    /// Address that receives mail for `postmaster@` and `abuse@`.
     #[serde(default)]
     #[schemars(with = "Option<AddressText>")]
     pub contact: Option<TypedAddress>,
     /// Quota of all its accounts together.
     #[serde(default)]
     pub quota_octets: Option<u64>,
-    /// The server that has its mailboxes, as `HOST:PORT`.
+    /// The server that hosts the domain's mailboxes, as `HOST:PORT`.
     #[serde(default)]
     #[schemars(with = "Option<RelayText>")]
     pub relay_to: Option<RelayTarget>,
-    /// Whether that server gets mail to every address, not only to the listed recipients.
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(default)]
     pub any_recipient: bool,
 }
 
-/// Changes to a domain: absent fields keep their value, `null` removes it.
+/// Changes to a domain. An absent field keeps its value, and `null` removes the value.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DomainChange {
     /// Whether it accepts mail and logins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// Receives mail to unknown addresses.
+    /// Address that receives mail for unknown addresses of the domain.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub catch_all: Option<Option<TypedAddress>>,
-    /// Receives mail to `postmaster@` and `abuse@`.
+    /// Address that receives mail for `postmaster@` and `abuse@`.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub contact: Option<Option<TypedAddress>>,
@@ -174,19 +176,20 @@ pub struct DomainChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<u64>")]
     pub quota_octets: Option<Option<u64>>,
-    /// For mail that fails DMARC.
+    /// Action for mail that fails DMARC.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<FailureActionText>")]
     pub dmarc_fail: Option<Option<FailureAction>>,
-    /// For mail that claims to be from a domain of this system, and that nothing confirms.
+    /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+    /// confirms.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<FailureActionText>")]
     pub own_domain_unauthenticated: Option<Option<FailureAction>>,
-    /// Score from which mail is junk, from 1 to 100.
+    /// Spam score at or above which mail is junk, from 1 to 100.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<f64>")]
     pub junk_score: Option<Option<f64>>,
-    /// For mail from clients that a block list has.
+    /// Action for mail from clients on a block list.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ListedActionText>")]
     pub listed_clients: Option<Option<ListedAction>>,
@@ -205,18 +208,18 @@ pub struct DomainChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<u32>")]
     pub trash_days: Option<Option<u32>>,
-    /// Gets a copy of all mail from and to its accounts, for an archive.
+    /// Address that receives a copy of all mail from and to the domain's accounts, for an archive.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub journal: Option<Option<TypedAddress>>,
-    /// Personal aliases that each of its accounts may create, up to 200.
+    /// Number of personal aliases that each account of the domain may create, up to 200.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub personal_aliases: Option<u32>,
-    /// The server that has its mailboxes; `null` if they are here from now on.
+    /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<RelayText>")]
     pub relay_to: Option<Option<RelayTarget>>,
-    /// Whether that server gets mail to every address.
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub any_recipient: Option<bool>,
 }
@@ -255,17 +258,17 @@ impl From<AlgorithmView> for DkimAlgorithm {
 pub struct DnsRecord {
     /// Name, without a trailing dot.
     pub name: String,
-    /// Such as `MX`, `TXT`, `SRV`, `CNAME`.
+    /// Record type, such as `MX`, `TXT`, `SRV` or `CNAME`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Time to live.
     pub ttl_seconds: u32,
-    /// Its value in the form of a zone file, without quotes around text.
+    /// Value of the record as in a zone file, but without quotes around text.
     pub value: String,
-    /// `false` if mail arrives and is trusted without it.
+    /// Whether the record is required. It is not if mail arrives and is trusted without the record.
     #[serde(default)]
     pub required: bool,
-    /// Priority of an MX or SRV record. Like the next three, it is a part of `value`.
+    /// Priority of an MX or SRV record. `priority`, `weight`, `port` and `target` repeat parts of `value`.
     #[serde(default)]
     pub priority: Option<u16>,
     /// Weight of an SRV record.
@@ -277,7 +280,8 @@ pub struct DnsRecord {
     /// Host to which an MX, SRV, CNAME or PTR record leads, without a trailing dot.
     #[serde(default)]
     pub target: Option<String>,
-    /// For the records that `all` adds: where or on what condition to publish it. Do not publish these unread.
+    /// Where or on what condition to publish the record. Only the records that `all` adds have a note. Read
+    /// it before you publish such a record.
     #[serde(default)]
     pub note: Option<String>,
 }

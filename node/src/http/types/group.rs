@@ -18,16 +18,17 @@ pub struct AddressGroupView {
     pub name: String,
     /// Whether it is a mailing list.
     pub list: bool,
-    /// They may change it, and get the reports on mail that did not reach members.
+    /// Owners of the group. They may change the group, and they receive the reports on mail that did not
+    /// reach members.
     #[schemars(with = "Vec<String>")]
     pub owners: Vec<Address>,
-    /// Permitted authors, besides its owners: `anyone`, `domain`, `members` or `named`.
+    /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
     #[schemars(with = "GroupSendersText")]
     pub senders: GroupSenders,
-    /// Further permitted authors.
+    /// Additional addresses that may write to the group.
     #[schemars(with = "Vec<String>")]
     pub named_senders: Vec<Address>,
-    /// Accounts that may use its address as sender: `none`, `owners` or `members`.
+    /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
     #[schemars(with = "SendAsText")]
     pub send_as: SendAs,
     /// Number of members.
@@ -79,15 +80,15 @@ pub struct GroupChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<AddressText>>")]
     pub owners: Option<Vec<TypedAddress>>,
-    /// Permitted authors: `anyone`, `domain`, `members` or `named`.
+    /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<GroupSendersText>")]
     pub senders: Option<GroupSenders>,
-    /// Further permitted authors.
+    /// Additional addresses that may write to the group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<AddressText>>")]
     pub named_senders: Option<Vec<TypedAddress>>,
-    /// Accounts that may use its address as sender: `none`, `owners` or `members`.
+    /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<SendAsText>")]
     pub send_as: Option<SendAs>,
@@ -102,9 +103,10 @@ pub struct GroupMemberView {
     /// When it was added, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub added: Timestamp,
-    /// Days on which mail of the list to it has failed for good.
+    /// Number of days on which the list's mail to this member failed permanently.
     pub bounces: u32,
-    /// Whether it gets no mail any more, since too much has failed. Adding it again changes that.
+    /// Whether delivery to this member is suspended after too many bounces. Adding the member again resumes
+    /// delivery.
     pub suspended: bool,
 }
 
@@ -130,8 +132,8 @@ pub struct MembersChange {
 /// Result of a [`MembersChange`].
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct MembersChanged {
-    /// Members that were not there before.
+    /// Number of members added. Addresses that were already members do not count.
     pub added: usize,
-    /// Members that were there before.
+    /// Number of members removed. Addresses that were not members do not count.
     pub removed: usize,
 }

@@ -17,7 +17,8 @@ pub struct ImportedAccountView {
     /// The person's name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// Password hash: argon2, or that of another mail server. Without it the account cannot log in yet.
+    /// Password hash: argon2, or a hash from another mail server. Without a hash the account cannot log in
+    /// yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_hash: Option<String>,
     /// Quota of the account.

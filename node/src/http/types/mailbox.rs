@@ -9,7 +9,7 @@ use super::text_schemas::MailboxText;
 /// A mailbox.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct MailboxView {
-    /// Never reused within the account.
+    /// Id of the mailbox; never reused within the account.
     pub id: u64,
     /// Full name, with `/` between levels.
     #[schemars(with = "MailboxText")]
@@ -18,7 +18,7 @@ pub struct MailboxView {
     pub special_use: Option<String>,
     /// Whether the name is subscribed.
     pub subscribed: bool,
-    /// Changes if its UIDs are assigned anew.
+    /// UIDVALIDITY, which changes if the mailbox's UIDs are reassigned.
     pub uid_validity: u32,
 }
 
@@ -38,7 +38,7 @@ impl From<Mailbox> for MailboxView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewMailboxView {
-    /// Full name, with `/` between levels. Missing superiors are created too.
+    /// Full name, with `/` between levels. Missing parent mailboxes are created too.
     #[schemars(with = "MailboxText")]
     pub name: MailboxName,
     /// Whether to subscribe the name. An existing subscription stays.

@@ -46,17 +46,17 @@ pub struct ImportLookup {
 /// Result of a look-up.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ImportedView {
-    /// For each id the `content` of the message, or `null` if none was imported under it.
+    /// For each id, the `content` of the message that was imported under that id, or `null` if there is none.
     #[schemars(with = "Vec<Option<ImportIdText>>")]
     pub contents: Vec<Option<ImportIdView>>,
 }
 
-/// What an import needs to know of its target.
+/// Limits of the account into which mail is imported.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ImportTargetView {
     /// Largest message that is accepted.
     pub message_octets: u64,
-    /// What is left of the quotas of account and domain; `null` without a quota.
+    /// Space that is left within the quotas of the account and its domain; `null` without a quota.
     pub free_octets: Option<u64>,
 }
 
@@ -64,7 +64,8 @@ pub struct ImportTargetView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportedMessageView {
-    /// Identifies the copy: a message whose `copy` the account has imported before is not stored again.
+    /// Identifies this copy of the message. If the account has imported the same `copy` before, the message
+    /// is not stored again.
     #[schemars(with = "ImportIdText")]
     pub copy: ImportIdView,
     /// Identifies the message at its source.
@@ -79,7 +80,7 @@ pub struct ImportedMessageView {
     /// INTERNALDATE, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub internal_date: Timestamp,
-    /// Length of the text that follows. 0 if the copy is known to exist.
+    /// Length of the text that follows; 0 if the client omits the text because it knows that the copy exists.
     pub octets: u64,
 }
 
@@ -87,20 +88,20 @@ pub struct ImportedMessageView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ImportOutcomeView {
-    /// It was stored.
+    /// The message was stored.
     Stored,
-    /// It was imported before.
+    /// The message had been imported before.
     Existed,
-    /// There is no such copy, and the text was not given.
+    /// The request omitted the text, but the server does not have this copy.
     TextNeeded,
-    /// It cannot be stored.
+    /// The message cannot be stored.
     Refused(ErrorView),
 }
 
 /// Result of an import of messages.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ImportOutcomesView {
-    /// For each message, in the order of the request.
+    /// The outcome for each message, in the order of the request.
     pub outcomes: Vec<ImportOutcomeView>,
 }
 

@@ -24,11 +24,12 @@ pub struct PageQuery {
     pub limit: Option<usize>,
 }
 
-/// Query of a list that can be searched. Pages of a search may be short or empty; the last one has no `next`.
+/// Query of a list that can be searched. A page of search results may be short or empty even if more pages
+/// follow. Only the last page has no `next`.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SearchQuery {
-    /// Part of the name or address, or of a target of an alias, in any case.
+    /// Part of the name, of the address, or of an alias's target; case is ignored.
     pub search: Option<String>,
     /// `next` of the previous page.
     pub after: Option<String>,

@@ -10,7 +10,7 @@ pub struct WithPropagation<T> {
     /// The object after the change.
     #[serde(flatten)]
     pub what: T,
-    /// Where the change is applied; absent if the server is not part of a cluster.
+    /// Which nodes have applied the change; absent if the server is not part of a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_force: Option<PropagationView>,
 }
@@ -18,13 +18,13 @@ pub struct WithPropagation<T> {
 /// On how many nodes of the cluster a change is applied.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PropagationView {
-    /// Nodes that have confirmed it.
+    /// Number of nodes that have confirmed the change.
     pub on_nodes: usize,
-    /// All nodes.
+    /// Total number of nodes.
     pub of_nodes: usize,
     /// Time between the change and this result.
     pub milliseconds: f64,
-    /// Nodes that have not confirmed it.
+    /// Nodes that have not confirmed the change.
     pub not_yet: Vec<PendingNodeView>,
 }
 
@@ -33,7 +33,7 @@ pub struct PropagationView {
 pub struct PendingNodeView {
     /// Number of the node.
     pub node: u64,
-    /// Why it has not.
+    /// Why the node has not confirmed the change.
     pub reason: String,
 }
 

@@ -12,14 +12,14 @@ pub struct QueueView {
     /// When it was accepted, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub created: Timestamp,
-    /// When it is tried next.
+    /// Time of the next delivery attempt.
     #[schemars(with = "i64")]
     pub due: Timestamp,
     /// Size of the message.
     pub size_octets: u64,
     /// `waiting`, `active` (claimed by a worker) or `held`.
     pub state: String,
-    /// Address for delivery reports; `None` for the null sender.
+    /// Address for delivery reports; `null` for the null sender.
     pub sender: Option<String>,
     /// All recipients, including finished ones.
     pub recipients: Vec<RecipientView>,
@@ -64,7 +64,7 @@ pub struct CountsView {
     pub claimed: u64,
     /// Held messages.
     pub held: u64,
-    /// When the oldest was accepted.
+    /// When the oldest message was accepted.
     #[schemars(with = "Option<i64>")]
     pub oldest: Option<Timestamp>,
 }
@@ -73,13 +73,14 @@ pub struct CountsView {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueQuery {
-    /// Queue id of the only message.
+    /// Selects only the message with this queue id.
     pub id: Option<String>,
-    /// Address or domain of the sender; `<>` for reports.
+    /// Address or domain of the sender; `<>` selects delivery reports.
     pub sender: Option<String>,
     /// Address or domain of a recipient that still waits.
     pub recipient: Option<String>,
-    /// Domain of such a recipient, or the server that has deferred it; with everything below.
+    /// Domain of a waiting recipient, or name of the server that deferred that recipient. Subdomains match
+    /// too.
     pub destination: Option<String>,
     /// Minimum age.
     pub older_than_seconds: Option<u64>,
@@ -87,7 +88,7 @@ pub struct QueueQuery {
     pub error: Option<String>,
     /// `waiting`, `active` or `held`.
     pub state: Option<String>,
-    /// For actions: every message, without any of the above.
+    /// Applies an action to every message. An action needs this if no other filter is given.
     pub all: Option<bool>,
     /// `next` of the previous page.
     pub after: Option<String>,

@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 
 use super::queue::CountsView;
 
-/// The region of the responding node, and the state of its mail for the primary region.
+/// The region of the responding node, and the state of the mail that the node holds for the primary region.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RegionView {
-    /// Its region; `None` if its configuration states none.
+    /// Region of the node; `null` if its configuration names none.
     pub region: Option<String>,
     /// Region of the voters.
     pub primary_region: Option<String>,
-    /// `None` in the primary region.
+    /// State of the node as part of a backup region; `null` in the primary region.
     pub backup: Option<BackupView>,
 }
 
@@ -21,30 +21,33 @@ pub struct RegionView {
 pub struct BackupView {
     /// Whether the primary region answers.
     pub primary_available: bool,
-    /// How long ago the replica of the directory was known to be current; `None`: not since the start.
+    /// Time since the replica of the directory was last known to be current; `null` if that has not happened
+    /// since the node started.
     pub directory_age_seconds: Option<u64>,
-    /// Whether this node is a standby: it keeps a copy of all metadata.
+    /// Whether this node is a standby, which keeps a copy of all metadata.
     #[serde(default)]
     pub is_standby: bool,
-    /// On a standby, how long ago its copy of all metadata was complete; `None` before the first comparison with the
-    /// primary region.
+    /// On a standby, the time since its copy of all metadata was last complete; `null` before the first
+    /// comparison with the primary region.
     #[serde(default)]
     pub copy_age_seconds: Option<u64>,
-    /// Copy of the message bodies in a bucket of this region; `None` without one.
+    /// Copy of the message bodies in a bucket of this region; `null` without one.
     #[serde(default)]
     pub bodies: Option<BodyCopyView>,
-    /// Messages held for the primary region. Those in the state `held` are refused there.
+    /// Messages that this node holds for the primary region. Those in the state `held` were refused by the
+    /// primary region.
     pub messages: CountsView,
 }
 
 /// A standby's own copy of all message bodies.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct BodyCopyView {
-    /// How long ago it was complete; `None` until everything was compared once since the start.
+    /// Time since the copy was last complete; `null` until the node has compared all objects once since it
+    /// started.
     pub age_seconds: Option<u64>,
-    /// Objects that are not copied yet. During a comparison it has not found all of them.
+    /// Objects that are not copied yet. While a comparison runs, this number may be too low.
     pub waiting_objects: u64,
-    /// Objects copied since the start.
+    /// Objects copied since the node started.
     pub copied_objects: u64,
     /// Why objects cannot be copied at present.
     pub problem: Option<String>,
@@ -53,19 +56,21 @@ pub struct BodyCopyView {
 /// Result of a rehearsed promotion.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DrillView {
-    /// How long ago the copy of all metadata was complete; `None` before the first comparison with the primary region.
+    /// Time since the copy of all metadata was last complete; `null` before the first comparison with the
+    /// primary region.
     pub copy_age_seconds: Option<u64>,
-    /// The same for the message bodies in the standby's own bucket; `None` also without one.
+    /// Time since the copy of the message bodies in the standby's own bucket was last complete; `null` before
+    /// the first comparison, or if the standby has no such bucket.
     pub bodies_age_seconds: Option<u64>,
     /// Whether the standby has a bucket of its own.
     pub has_own_bodies: bool,
-    /// Messages that would lack their bodies.
+    /// Messages whose bodies would be missing after a promotion.
     pub missing_messages: u64,
-    /// Random bodies that were read.
+    /// Number of bodies that were read as a random sample.
     pub read_bodies: u64,
-    /// Those among them that could not be read, with the reason.
+    /// Bodies of that sample that could not be read, each with the reason.
     pub damaged_bodies: Vec<String>,
-    /// Estimated time from the stop of this node to the end of its start as the primary region.
+    /// Estimated time from stopping this node until it runs as the primary region.
     pub promotion_seconds: u64,
     /// Names of the mail servers of all regions.
     pub mail_hosts: Vec<String>,
@@ -78,20 +83,20 @@ pub struct MergeView {
     pub messages: MergedCountsView,
     /// Queued messages.
     pub queued: MergedCountsView,
-    /// The mailboxes that had received messages, at most 10,000.
+    /// The mailboxes that received messages in the former primary region, at most 10,000.
     pub mailboxes: Vec<MergedMailboxView>,
     /// Accounts that do not exist here, at most 10,000. Their messages stay in the data folder.
     pub missing_accounts: Vec<MissingAccountView>,
 }
 
-/// What became of the messages that a former primary region has accepted alone.
+/// What became of the messages that only the former primary region had accepted.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MergedCountsView {
-    /// Added, or would be.
+    /// Messages that were added, or that would be added in a dry run.
     pub new: u64,
-    /// Already here, or deleted here since.
+    /// Messages that this region already has, or had and has deleted since.
     pub known: u64,
-    /// Unreadable or refused: the log says why.
+    /// Messages that were unreadable or were refused. The log gives the reason.
     pub failed: u64,
 }
 
@@ -100,7 +105,7 @@ pub struct MergedCountsView {
 pub struct MergedMailboxView {
     /// Address of the account.
     pub account: String,
-    /// Name of the mailbox there.
+    /// Name of the mailbox in the former primary region.
     pub mailbox: String,
     /// Its messages.
     #[serde(flatten)]
@@ -112,6 +117,6 @@ pub struct MergedMailboxView {
 pub struct MissingAccountView {
     /// Its address.
     pub account: String,
-    /// Messages that it has received there alone.
+    /// Messages for this account that only the former primary region has received.
     pub messages: u64,
 }

@@ -14,7 +14,8 @@ use super::TypedAddress;
 /// The SMTP port, used if the target names no port.
 const SMTP_PORT: u16 = 25;
 
-/// The server that has the mailboxes of a domain: `HOST` or `HOST:PORT`, with an IPv6 address in brackets.
+/// The server that hosts the mailboxes of a domain: `HOST` or `HOST:PORT`. An IPv6 address is written in
+/// brackets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct RelayTarget {
@@ -88,9 +89,9 @@ pub struct RecipientsChange {
 /// Result of a [`RecipientsChange`].
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RecipientsChanged {
-    /// Addresses that were not there before.
+    /// Number of recipients added. Addresses that were already listed do not count.
     pub added: usize,
-    /// Addresses that were there before.
+    /// Number of recipients removed. Addresses that were not listed do not count.
     pub removed: usize,
 }
 

@@ -11,7 +11,8 @@ pub struct ErrorView {
     pub kind: String,
     /// Human-readable text.
     pub message: String,
-    /// The field or parameter of the request that has caused it, such as `targets[1]`; absent if no single one has.
+    /// The field or parameter of the request that caused the error, such as `targets[1]`; absent if no single
+    /// field caused it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
 }
@@ -26,12 +27,12 @@ pub struct ProblemView {
     pub title: String,
     /// HTTP status.
     pub status: u16,
-    /// As `error.message`.
+    /// Same as `error.message`.
     pub detail: String,
-    /// As `error.field`.
+    /// Same as `error.field`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// The error, as other clients get it.
+    /// The error in the form that clients get if they do not accept `application/problem+json`.
     pub error: ErrorView,
 }
 
@@ -62,6 +63,6 @@ pub struct Empty {}
 /// Proof that the server knows the admin token.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ProofView {
-    /// HMAC of the client's nonce under the token.
+    /// HMAC of the client's nonce, with the admin token as key.
     pub proof: String,
 }

@@ -21,23 +21,23 @@ pub struct ReportQuery {
     pub days: Option<u32>,
 }
 
-/// What other systems found out about mail from one address in the name of a domain.
+/// What other systems have reported about the mail that one IP address sent in the name of a domain.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DmarcSourceView {
-    /// The address.
+    /// The IP address that sent the mail.
     #[schemars(with = "String")]
     pub source: IpAddr,
     /// Number of messages.
     pub messages: u64,
-    /// Those that passed DMARC.
+    /// Messages that passed DMARC.
     pub passed: u64,
-    /// Those with a valid DKIM signature of the domain.
+    /// Messages with a valid DKIM signature of the domain.
     pub dkim_passed: u64,
-    /// Those for which the domain's SPF record allows the address.
+    /// Messages for which the domain's SPF record allows the IP address.
     pub spf_passed: u64,
-    /// Those that were delivered as junk.
+    /// Messages that were delivered as junk.
     pub quarantined: u64,
-    /// Those that were refused.
+    /// Messages that were refused.
     pub rejected: u64,
     /// The organizations that reported them.
     pub reporters: BTreeSet<String>,
@@ -58,7 +58,7 @@ impl From<DmarcSource> for DmarcSourceView {
     }
 }
 
-/// Connections of other systems to a mail host with one result.
+/// The connections from other systems to one mail host that had the same result.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TlsResultView {
     /// `success`, or a result type of RFC 8460 §4.3, such as `certificate-expired`.

@@ -13,9 +13,10 @@ pub struct ScriptEntryView {
     pub name: String,
     /// Length of its text.
     pub octets: usize,
-    /// Whether it filters the account's mail, or that of the domain before the scripts of accounts.
+    /// Whether this is the active script. The active script of a domain runs before the scripts of its
+    /// accounts.
     pub active: bool,
-    /// Whether it filters the domain's mail after the scripts of accounts.
+    /// Whether this script of a domain runs after the scripts of its accounts.
     #[serde(default)]
     pub active_after: bool,
 }
@@ -35,23 +36,24 @@ pub struct ScriptView {
     pub text: String,
 }
 
-/// Which script is to filter an account's mail.
+/// Selects the script that filters an account's mail.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ActiveScriptChange {
-    /// Its name; null for none.
+    /// Name of the script; `null` for no script.
     pub name: Option<String>,
 }
 
-/// Which scripts are to filter the mail of a domain. Absent fields change nothing, null stands for no script.
+/// Selects the scripts that filter the mail of a domain. An absent field changes nothing, and `null` selects
+/// no script.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DomainScriptsChange {
-    /// The one before the scripts of accounts.
+    /// Name of the script that runs before the scripts of accounts.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub before: Option<Option<String>>,
-    /// The one after them, if they keep the message.
+    /// Name of the script that runs after the scripts of accounts, if those keep the message.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub after: Option<Option<String>>,

@@ -21,7 +21,7 @@ pub struct MailboxIndexView {
     pub mailbox: MailboxName,
     /// Messages in the mailbox.
     pub messages: u32,
-    /// Messages in the index, including expunged ones until their text is removed.
+    /// Messages in the index. An expunged message counts until its text is removed from the index.
     pub indexed: u64,
     /// Highest UID that the index covers; 0 if it covers none. Newer messages are searched directly.
     pub indexed_uid: u32,

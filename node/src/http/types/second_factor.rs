@@ -7,11 +7,12 @@ use sterna_storage::types::Timestamp;
 /// State of an account's second factor.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SecondFactorView {
-    /// Whether logins in the browser need a code, and mail programs an app password.
+    /// Whether the second factor is on. Logins in the browser then need a code, and mail programs need an app
+    /// password.
     pub active: bool,
-    /// Whether the account's domain requires it.
+    /// Whether the account's domain requires a second factor.
     pub required: bool,
-    /// When it was created, in milliseconds since 1970; `null`: never.
+    /// When the second factor was created, in milliseconds since 1970; `null` if there is none.
     #[schemars(with = "Option<i64>")]
     pub created: Option<Timestamp>,
     /// Number of recovery codes that are left.
@@ -21,11 +22,11 @@ pub struct SecondFactorView {
 /// A new secret for an authenticator app. It is returned only once.
 #[derive(Serialize, JsonSchema)]
 pub struct NewSecondFactorReply {
-    /// To be typed into the app.
+    /// The secret as text, which the user types into the app.
     pub secret: String,
-    /// The same as an address that apps open.
+    /// The secret as a URI that authenticator apps can open.
     pub uri: String,
-    /// The same as a QR code: an SVG image.
+    /// That URI as a QR code in an SVG image.
     pub image: String,
 }
 
@@ -37,7 +38,8 @@ pub struct CodeView {
     pub code: String,
 }
 
-/// Codes for the time after the loss of the phone, each for one login. They are returned only once.
+/// Recovery codes, for a user who has lost the phone. Each code allows one login. They are returned only
+/// once.
 #[derive(Serialize, JsonSchema)]
 pub struct RecoveryCodesReply {
     /// The codes.

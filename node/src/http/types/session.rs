@@ -29,12 +29,12 @@ pub struct SessionView {
     pub address: Address,
     /// The person's name.
     pub name: String,
-    /// What it may administer.
+    /// What the account may administer.
     pub role: RoleView,
     /// When the session ends, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub expires: Timestamp,
-    /// Requests that change something need it in the header `X-CSRF-Token`.
+    /// Token that every request that changes something must send in the header `X-CSRF-Token`.
     pub csrf_token: String,
     /// Whether the account must set up a second factor before anything else.
     pub second_factor_needed: bool,
@@ -44,13 +44,13 @@ pub struct SessionView {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RoleView {
-    /// Everything.
+    /// Whether the account administers the whole server.
     pub server: bool,
-    /// These domains, with their accounts and aliases.
+    /// Domains that the account administers, including their accounts and aliases.
     #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
-    /// Whether it may set passwords and forwardings of other accounts, and so read their mail. Absent in a request: as
-    /// before, and for a new role as the caller has it.
+    /// Whether the account may set passwords and forwardings of other accounts, and so read their mail. If a
+    /// request omits this field, an existing role keeps its value, and a new role gets the caller's value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mail_access: Option<bool>,
 }
@@ -73,6 +73,6 @@ pub struct AdministratorView {
     /// Address of the account.
     #[schemars(with = "String")]
     pub address: Address,
-    /// What it may administer.
+    /// What the account may administer.
     pub role: RoleView,
 }

@@ -12,10 +12,10 @@ use super::typed_address::TypedAddress;
 /// Global settings.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SettingsView {
-    /// Domain of logins without `@`.
+    /// Domain that is assumed for login names without `@`.
     #[schemars(with = "Option<DomainText>")]
     pub default_domain: Option<DomainName>,
-    /// Receives mail to `<postmaster>` without a domain.
+    /// Address that receives mail sent to `<postmaster>` without a domain.
     #[schemars(with = "Option<String>")]
     pub postmaster: Option<Address>,
 }
@@ -31,11 +31,11 @@ impl SettingsView {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SettingsChange {
-    /// Domain of logins without `@`.
+    /// Domain that is assumed for login names without `@`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<DomainText>")]
     pub default_domain: Option<DomainName>,
-    /// Receives mail to `<postmaster>` without a domain.
+    /// Address that receives mail sent to `<postmaster>` without a domain.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub postmaster: Option<Option<TypedAddress>>,

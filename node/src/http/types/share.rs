@@ -9,7 +9,8 @@ use super::text_schemas::{MailboxText, RightsText};
 /// An entry of an access control list.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ShareView {
-    /// The mailbox. Those below it without entries of their own are shared likewise. `null`: all mailboxes.
+    /// The shared mailbox, or `null` for all mailboxes. The entry also applies to mailboxes below it that
+    /// have no entries of their own.
     #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
     /// Address of a user, or `anyone` for everyone in the domain.
@@ -34,7 +35,8 @@ pub struct ShareChange {
     /// Whether to take these rights away, whatever other entries grant.
     #[serde(default)]
     pub negative: bool,
-    /// The rights in place of those that the user has. Without any, the mailbox is no longer shared with the user.
+    /// The rights that replace the user's current rights. If empty, the mailbox is no longer shared with the
+    /// user.
     #[schemars(with = "RightsText")]
     pub rights: Rights,
 }

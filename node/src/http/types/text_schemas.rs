@@ -44,13 +44,13 @@ texts! {
     ImportIdText { "pattern": "^[0-9a-fA-F]{32}$" }
     /// What happens to mail that fails a check.
     FailureActionText { "enum": ["accept", "junk", "refuse"] }
-    /// What a block list with the client's address means.
+    /// Action for mail from a client on a block list.
     ListedActionText { "enum": ["ignore", "score", "refuse"] }
     /// A rule for incoming mail, such as `refuse attachment .exe`.
     RuleText { "format": "mail-rule" }
     /// Mode of an MTA-STS policy.
     StsModeText { "enum": ["testing", "enforce"] }
-    /// Permitted authors of a group.
+    /// Addresses that may write to a group.
     GroupSendersText { "enum": ["anyone", "domain", "members", "named"] }
     /// Accounts that may use a group's address as sender.
     SendAsText { "enum": ["none", "owners", "members"] }

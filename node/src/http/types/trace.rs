@@ -9,7 +9,7 @@ use sterna_storage::types::Timestamp;
 /// A message with its steps.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TraceView {
-    /// Queue id, as in the `250` reply. A recipient or sender that was refused has an id of its own.
+    /// Queue id, as in the `250` reply. Each refusal of a recipient or sender has an id of its own.
     pub id: String,
     /// When the message arrived, in milliseconds since 1970.
     #[schemars(with = "i64")]

@@ -2,15 +2,15 @@
 
 use clap::ValueEnum;
 
-/// How lines that begin with `From ` are written within a message. Where a message has a correct
-/// Content-Length, none is quoted.
+/// How an mbox file quotes message lines that begin with `From `. In a message with a correct Content-Length,
+/// no line is quoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Quoting {
-    /// mboxrd: `>From `, and one more `>` where there are some already
+    /// mboxrd: such lines get a `>`, also if they already begin with `>From ` or `>>From `
     Rd,
-    /// mboxo: `>From `
+    /// mboxo: such lines become `>From `
     O,
-    /// They are not changed
+    /// Such lines are not quoted
     None,
 }
 
