@@ -28,8 +28,8 @@ pub fn save(path: &Path, key: &Secret<[u8; 32]>) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::AlreadyExists, other))
 }
 
-/// Loads the cluster key (base64 of 32 octets), or creates one. Without it no message body can be decrypted;
-/// with it and the bodies, all mail can be read.
+/// Loads the cluster key (base64 of 32 octets), or creates one. No message body can be decrypted without the
+/// key, and anyone with the key and the bodies can read all mail.
 pub fn load_or_create(path: &Path) -> io::Result<Secret<[u8; 32]>> {
     match load(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -44,7 +44,8 @@ pub fn load_or_create(path: &Path) -> io::Result<Secret<[u8; 32]>> {
 /// Loads the cluster key. Nodes of a cluster never create a new one.
 pub fn load(path: &Path) -> io::Result<Secret<[u8; 32]>> {
     let text = Zeroizing::new(fs::read_to_string(path)?);
-    // The process that created the file may have been killed before its name was durable.
+    // The process that created the file may have been killed before it synced the folder that contains the
+    // file.
     durable_fs::sync_folder(durable_fs::parent(path))?;
     let invalid =
         || io::Error::new(io::ErrorKind::InvalidData, "not a cluster key: expected base64 of 32 octets");

@@ -8,12 +8,13 @@ use std::path::Path;
 
 use sterna_storage::durable_fs;
 
-/// Writes a secret file (mode 0600) atomically: it gets its name after its content is synced.
+/// Writes a secret file (mode 0600) atomically: the file gets its final name only after its content is
+/// synced.
 pub fn create(path: &Path, content: &[u8]) -> io::Result<()> {
     write_whole(path, content, 0o600)
 }
 
-/// Like [`create`], but readable by all users (mode 0644): for certificates.
+/// Like [`create`], but the file is readable by all users (mode 0644). Used for certificates.
 pub fn create_public(path: &Path, content: &[u8]) -> io::Result<()> {
     write_whole(path, content, 0o644)
 }
@@ -32,7 +33,8 @@ fn write_whole(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
 }
 
 /// Creates the data folder with mode 0700, or restricts the permissions of an existing folder. This is needed
-/// because the stores' files in it have default permissions, and contain password hashes and private keys.
+/// because the stores create their files with default permissions, and these files contain password hashes
+/// and private keys.
 pub fn make_folder(path: &Path) -> io::Result<()> {
     durable_fs::create_folder(durable_fs::parent(path))?;
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)?;

@@ -1,5 +1,5 @@
-//! DNS records of the server's own names that an administrator publishes by hand, if at all: addresses, their reverse
-//! names, CAA and TLSA.
+//! Optional DNS records for the server's own names, which an administrator publishes by hand: addresses, PTR
+//! records, CAA and TLSA.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const CAA_NOTE: &str =
     "optional: other authorities then cannot issue for this name, its aliases and names below it";
 const TLSA_NOTE: &str = "optional: only with DNSSEC, and if all nodes have this key and keep it on renewal";
 
-/// A record, and what to know before publishing it.
+/// A record, with a note that the administrator should read before publishing it.
 #[derive(Debug, Clone)]
 pub(crate) struct HostRecord {
     pub(crate) name: String,
@@ -30,7 +30,7 @@ pub(crate) struct HostRecord {
 #[derive(Debug, Clone, Default)]
 pub struct HostRecords {
     fixed: Vec<HostRecord>,
-    /// Names for TLSA records. There are none with ACME, since each renewal has a new key.
+    /// Names for TLSA records. The list is empty with ACME, because each renewal creates a new key.
     tlsa_hosts: Vec<DomainName>,
 }
 

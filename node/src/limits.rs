@@ -1,5 +1,5 @@
-//! Limits, timeouts and intervals of this package, with units and reasons. `docs/limits.md` lists
-//! those that a client or an operator can run into.
+//! Limits, timeouts and intervals of this package, with units and reasons. `docs/limits.md` lists the limits
+//! that a client or an operator can run into.
 
 use std::time::Duration;
 
@@ -7,19 +7,19 @@ use std::time::Duration;
 /// response to AUTH may be 4/3 as long as the gateway's `SASL_RESPONSE_OCTETS`.
 pub const POP3_LINE_OCTETS: usize = 12 * 1024;
 
-/// Invalid commands in one POP3 session before it is closed: a client makes few mistakes, a scanner
-/// thousands.
+/// Invalid commands in one POP3 session before it is closed. A real client makes few mistakes, whereas a
+/// scanner makes thousands.
 pub const POP3_ERRORS: u32 = 50;
 
-/// Failed logins in one POP3 session before it is closed. Users mistype; password guessers have to reconnect
-/// and are throttled.
+/// Failed logins in one POP3 session before it is closed. A few failures are allowed because users mistype.
+/// Password guessers have to reconnect, and are throttled.
 pub const POP3_FAILED_LOGINS: u32 = 5;
 
-/// Maximum length of a ManageSieve line without its literals, in octets: a base64 response to AUTHENTICATE may
-/// be as long as in POP3.
+/// Maximum length of a ManageSieve line without its literals, in octets. The limit is the same as in POP3,
+/// because a base64 response to AUTHENTICATE may be equally long.
 pub const MANAGESIEVE_LINE_OCTETS: usize = 12 * 1024;
 
-/// Maximum arguments of a ManageSieve command; none needs more than three.
+/// Maximum number of arguments of a ManageSieve command. No command needs more than three.
 pub const MANAGESIEVE_ARGUMENTS: usize = 8;
 
 /// Invalid commands in one ManageSieve session before it is closed.
@@ -29,7 +29,7 @@ pub const MANAGESIEVE_ERRORS: u32 = 50;
 pub const MANAGESIEVE_FAILED_LOGINS: u32 = 5;
 
 /// Maximum number of messages in one POP3 session; at 16 octets each they need 8 MB. A client that downloads
-/// and deletes gets the rest in its next session.
+/// and deletes gets the remaining messages in its next session.
 pub const POP3_MESSAGES: usize = 500_000;
 
 /// Output buffer of a POP3 session, in octets. A client that does not read blocks only its own session.
@@ -45,28 +45,30 @@ pub const IMAP_COMMAND_OCTETS_BEFORE_LOGIN: usize = 32_768;
 /// Maximum number of octets that are read and dropped from the rest of an overlong line. If the rest is
 /// longer, the connection is closed.
 pub const IMAP_DROPPED_OCTETS: usize = 1 << 20;
-/// Maximum literal in octets, except for the message of APPEND: mailbox names, passwords, search strings.
+/// Maximum size of a literal, in octets. It applies to mailbox names, passwords and search strings, but not
+/// to the message of APPEND.
 pub const IMAP_LITERAL_OCTETS: u64 = 32_768;
-/// Maximum length of a tag in octets. Clients use up to a dozen.
+/// Maximum length of a tag in octets. Clients use tags of up to a dozen octets.
 pub const IMAP_TAG_OCTETS: usize = 128;
-/// Maximum data items in one FETCH; each may read the message once.
+/// Maximum number of data items in one FETCH. Each item may cause one read of the message.
 pub const IMAP_FETCH_ITEMS: usize = 128;
-/// Maximum depth of a part number in a section: as deep as the message parser nests parts.
+/// Maximum depth of a part number in a section. It equals the maximum depth to which the message parser nests
+/// parts.
 pub const IMAP_PART_DEPTH: usize = 64;
-/// Maximum nesting of search keys: parser and matcher are recursive. Clients that search for one of many
-/// addresses or Message-IDs nest an OR for each.
+/// Maximum nesting of search keys. The limit is needed because the parser and the matcher are recursive.
+/// Clients that search for one of many addresses or Message-IDs nest one OR per value.
 pub const IMAP_SEARCH_DEPTH: usize = 128;
-/// Maximum keys of one SEARCH, nested ones included: each is matched against every message.
+/// Maximum number of keys in one SEARCH, including nested keys. Each key is matched against every message.
 pub const IMAP_SEARCH_KEYS: usize = 1_000;
-/// Maximum body search strings of one SEARCH: each costs a pass over all bodies.
+/// Maximum number of body search strings in one SEARCH. Each string costs a pass over all bodies.
 pub const IMAP_SEARCH_TEXTS: usize = 64;
-/// Maximum HEADER keys in one SEARCH: each decodes the header again. Programs that look for many Message-IDs use some
-/// dozens.
+/// Maximum number of HEADER keys in one SEARCH. Each key decodes the header again. Programs that look for
+/// many Message-IDs use a few dozen keys.
 pub const IMAP_SEARCH_HEADERS: usize = 256;
-/// Octets of headers that are searched before other sessions get their turn.
+/// Amount of header text that a search processes before it yields to other sessions, in octets.
 pub const IMAP_SEARCH_PAUSE_OCTETS: usize = 16 * 1024;
-/// Maximum messages in one APPEND (RFC 3502): some data of each message stays in memory until the last
-/// message has arrived.
+/// Maximum messages in one APPEND (RFC 3502). The limit is needed because some data of each message stays in
+/// memory until the last message has arrived.
 pub const IMAP_APPEND_MESSAGES: usize = 1_000;
 /// Interval at which a long command reports its progress. RFC 9585 §4 recommends 10 to 15 seconds.
 pub const IMAP_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -75,7 +77,8 @@ pub const IMAP_SORT_CRITERIA: usize = 16;
 /// From this number of messages on, SORT and THREAD compute their result on a thread of its own, so that they do
 /// not delay other sessions.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
-/// Memory of a node for the values by which SEARCH, SORT and THREAD compare messages.
+/// Size of a node's cache of columns (the values by which SEARCH, SORT and THREAD compare messages), in
+/// octets.
 pub const IMAP_COLUMN_CACHE_OCTETS: u64 = 64 << 20;
 /// Maximum memory for one column of one mailbox: enough for the subjects of about half a million messages.
 pub const IMAP_COLUMN_OCTETS: usize = 32 << 20;
@@ -84,21 +87,22 @@ pub const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
 /// Maximum ancestors that THREAD checks for a loop before it links two threads. If the chain of ancestors is
 /// longer, the threads stay separate.
 pub const IMAP_THREAD_DEPTH: usize = 1_000;
-/// Maximum patterns in one LIST: each is matched against every mailbox.
+/// Maximum number of patterns in one LIST. Each pattern is matched against every mailbox.
 pub const IMAP_LIST_PATTERNS: usize = 64;
-/// Maximum annotations in one command. A mailbox cannot store more than this for a user, private and shared
-/// annotations together.
+/// Maximum number of annotations in one command. This is also the most that a mailbox can store for one user,
+/// counting both private and shared annotations.
 pub const IMAP_METADATA_ENTRIES: usize = 200;
-/// Maximum length of an annotation's name, in octets: it is part of a key.
+/// Maximum length of an annotation's name, in octets. The name is part of a database key.
 pub const IMAP_METADATA_NAME_OCTETS: usize = 512;
-/// Maximum URLs between two texts of a message with CATENATE.
+/// Maximum number of URLs between two TEXT parts in a CATENATE list.
 pub const IMAP_CATENATE_URLS: usize = 1_000;
-/// Minimum messages per batch in UIDBATCHES: with smaller batches, a client could use them as a substitute
-/// for sequence numbers (RFC 10022 §3.1.3.2).
+/// Minimum number of messages per batch in UIDBATCHES. A client could use smaller batches as a substitute for
+/// sequence numbers (RFC 10022 §3.1.3.2).
 pub const IMAP_UID_BATCH_MIN: u32 = 500;
 /// Maximum groups of events in one NOTIFY.
 pub const IMAP_NOTIFY_GROUPS: usize = 32;
-/// Maximum mailboxes for which one connection can request notifications. Each has a watch in the store.
+/// Maximum mailboxes for which one connection can request notifications. Each mailbox needs a watch in the
+/// store.
 pub const IMAP_NOTIFY_MAILBOXES: usize = 1_000;
 /// Interval at which all mailboxes with notifications are read again, in case a watch was lost.
 pub const IMAP_NOTIFY_RECHECK: Duration = Duration::from_secs(300);
@@ -107,11 +111,12 @@ pub const IMAP_ID_FIELDS: usize = 30;
 /// Maximum length of a quoted string in responses, in octets. Longer strings are sent as literals, because
 /// some clients limit quoted strings (RFC 2683 §3.4.1).
 pub const IMAP_QUOTED_OCTETS: usize = 1_000;
-/// Mailboxes for which the `\Recent` state is remembered: about 60 octets each.
+/// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 60 octets.
 pub const IMAP_RECENT_MARKS: u64 = 100_000;
 /// Output buffer of an IMAP command, in octets: one TLS record.
 pub const IMAP_OUTPUT_OCTETS: usize = 16 * 1024;
-/// Output buffer of a FETCH that reads bodies ahead, in octets. One write costs about as much as opening one body.
+/// Output buffer of a FETCH that reads bodies ahead, in octets. It is larger than usual, because one write to
+/// the socket costs about as much as opening one body.
 pub const IMAP_BULK_OUTPUT_OCTETS: usize = 64 * 1024;
 /// Messages that one FETCH or SEARCH holds at a time, with their records and summaries.
 pub const IMAP_BATCH_MESSAGES: usize = 256;
@@ -133,43 +138,46 @@ pub const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 pub const IMAP_COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum pause within the message of an APPEND.
 pub const IMAP_LITERAL_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Minimum rate of an APPEND in octets per second; the deadline adds one [`IMAP_LITERAL_IDLE_TIMEOUT`].
-/// Without this limit, a client that sends an octet a minute would hold a connection and memory for days.
+/// Minimum rate of an APPEND in octets per second. The deadline is the time that the literal takes at this
+/// rate, plus [`IMAP_LITERAL_IDLE_TIMEOUT`]. Without this limit, a client that sends an octet a minute would
+/// hold a connection and memory for days.
 pub const IMAP_LITERAL_RATE: u64 = 256;
 /// How long an APPEND waits for memory from the node's budget.
 pub const IMAP_BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
 /// First allocation for the message of an APPEND, in octets. It doubles as octets arrive.
 pub const IMAP_APPEND_STEP_OCTETS: usize = 64 * 1024;
-/// Maximum size of a rejected literal that is read and discarded, in octets. For a larger one the connection
-/// is closed (RFC 7888 §4).
+/// Maximum size of a rejected literal that is read and discarded, in octets. If the literal is larger, the
+/// connection is closed (RFC 7888 §4).
 pub const IMAP_DISCARD_OCTETS: u64 = 256 << 20;
 /// Invalid commands in one session before it is closed.
 pub const IMAP_ERRORS: u32 = 100;
-/// Invalid commands before login that close the session. Legitimate clients make hardly any mistakes there.
+/// Number of invalid commands before login after which the session is closed. Legitimate clients make hardly
+/// any mistakes before login.
 pub const IMAP_ERRORS_BEFORE_LOGIN: u32 = 10;
 /// Failed logins in one session before it is closed.
 pub const IMAP_FAILED_LOGINS: u32 = 5;
-/// Interval of `* OK Still here` to clients in IDLE. Shorter than [`KEEPALIVE_IDLE`], whose TCP probes a
-/// client does not see.
+/// Interval of `* OK Still here` to clients in IDLE. It is shorter than [`KEEPALIVE_IDLE`], because TCP
+/// keepalive probes are invisible to the client program.
 ///
 /// [`KEEPALIVE_IDLE`]: sterna_gateway::limits::KEEPALIVE_IDLE
 pub const IMAP_IDLE_KEEPALIVE: Duration = Duration::from_secs(180);
 /// Timeout for sending BYE to a client whose connection is being closed.
 pub const IMAP_BYE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum length of a LIST pattern with its reference, in octets. A longer one matches nothing.
+/// Maximum length of a LIST pattern with its reference, in octets. A longer pattern matches nothing.
 pub const IMAP_PATTERN_OCTETS: usize = 4_096;
-/// Comparison steps after which LIST yields to other tasks: some milliseconds.
+/// Number of comparison steps after which LIST yields to other tasks. These steps take a few milliseconds.
 pub const IMAP_LIST_STEPS: usize = 1 << 20;
 
-/// Interval at which the certificate files are read: a renewed certificate is in use after this time.
+/// Interval at which the certificate files are read. A renewed certificate is in use after this time at the
+/// latest.
 pub const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
 
 // --- Orders of certificates ---
 
 /// Timeout for a request to the certificate authority.
 pub const ACME_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum response of the authority, in octets: a certificate chain with a hundred names has on the order of
-/// ten thousand.
+/// Maximum size of a response from the authority, in octets. A certificate chain with a hundred names takes
+/// on the order of ten thousand octets.
 pub const ACME_RESPONSE_OCTETS: usize = 1 << 20;
 /// Timeout for a request to an OpenTelemetry collector.
 pub const OTLP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -181,26 +189,27 @@ pub const OTLP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the authority may take to check the names, and then to issue the certificate.
 pub const ACME_VALIDATION_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Delay before the first retry of a failed order. It doubles with each further failure, so that there are
-/// five attempts in the first hour: Let's Encrypt allows five failed validations of a name in an hour.
+/// five attempts in the first hour. Let's Encrypt allows five failed validations of a name in an hour.
 pub const ACME_RETRY_MIN: Duration = Duration::from_secs(4 * 60);
 /// Maximum delay before a failed order is retried. It must be short, because a six-day certificate is renewed
 /// only two days before it expires.
 pub const ACME_RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
-/// Maximum pause that the authority can ask for.
+/// Maximum delay that is honoured when the authority asks this server to retry later.
 pub const ACME_PAUSE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Retry interval when the store does not answer.
 pub const ACME_STORE_RETRY: Duration = Duration::from_secs(5);
 
 // --- Client set-up ---
 
-/// Maximum body of a request for the settings of a mail program, in octets: Outlook sends a few hundred.
+/// Maximum size of the body of a request for a mail program's settings, in octets. Outlook sends a few
+/// hundred octets.
 pub const PUBLIC_REQUEST_OCTETS: usize = 16 * 1024;
-/// Timeout for that body.
+/// Timeout for reading the body of a request for a mail program's settings.
 pub const PUBLIC_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a connection to the public HTTP ports lasts at most without a login.
+/// Maximum lifetime of a connection to the public HTTP ports, unless the client logs in.
 pub const PUBLIC_CONNECTION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How long a client of any HTTP port may read nothing of what is sent to it.
+/// Write timeout of all HTTP ports: how long a client may stop reading a response.
 pub const HTTP_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 
 // --- Admin API ---
@@ -224,21 +233,23 @@ pub const ADMIN_CONNECTIONS: usize = 256;
 /// Maximum connections to the admin API from one source, so that a faulty program leaves connections for
 /// administrators and health checks.
 pub const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
-/// Maximum response, or line of a streamed response, that the command line reads, in octets.
+/// Maximum size of a response that the command line reads, in octets. In a streamed response the limit
+/// applies to each line.
 pub const ADMIN_ANSWER_OCTETS: usize = 16 * 1024 * 1024;
 /// Maximum line of an import file, in octets: enough for an address, a name and a hash, with a margin.
 pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
-/// Maximum file that an import reads as a whole, in octets: aliases, or a JSON array of accounts.
+/// Maximum size of a file that an import reads as a whole, in octets. Such a file contains aliases, or a JSON
+/// array of accounts.
 pub const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 /// Domains or hosts that `sterna doctor` checks at the same time.
 pub const DOCTOR_PARALLEL: usize = 8;
-/// Number of consecutive runs with the same finding that cause an alert.
+/// Number of consecutive runs that must have the same finding before an alert is raised.
 pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
 /// How often each node checks whether the daily run is due, and reads the result for its metrics.
 pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node waits after a failed run before it starts another one.
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Domains or hosts in a page of stored findings. The findings of each may take 100,000 octets.
+/// Domains or hosts in a page of stored findings. The findings of one domain or host may take 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
 /// Longest subject, check or note of an accepted finding.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
@@ -246,9 +257,9 @@ pub const DOCTOR_TEXT_OCTETS: usize = 400;
 pub const DOCTOR_NETWORK_ADDRESSES: usize = 16;
 /// Longest file with a TSIG key.
 pub const TSIG_KEY_FILE_OCTETS: u64 = 64 * 1024;
-/// Accounts between two progress lines of an import.
+/// Number of accounts that an import processes between two progress lines.
 pub const IMPORT_PROGRESS_STEP: u64 = 10_000;
-/// Rejected lines that an import lists in its JSON.
+/// Maximum number of rejected lines that an import lists in its JSON output.
 pub const IMPORT_REFUSED_LINES: usize = 1_000;
 /// How long a temporary password is valid.
 pub const TEMPORARY_PASSWORD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
@@ -261,18 +272,20 @@ pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
 pub const IMPORT_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for connecting to an IMAP server from which mail is imported, and for its TLS handshake.
 pub const IMPORT_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for a response of that IMAP server within a command. Some servers take minutes to open a large
-/// mailbox.
+/// Timeout for each response of an IMAP server from which mail is imported. Some servers take minutes to open
+/// a large mailbox.
 pub const IMPORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(180);
-/// Maximum line in a response of that IMAP server, without literals, in octets.
+/// Maximum length of a response line from an IMAP server from which mail is imported, in octets, not counting
+/// literals.
 pub const IMPORT_RESPONSE_OCTETS: u64 = 1 << 20;
 /// Initial backoff of an import before it retries a request to the source server or to Sterna. It doubles
 /// each time.
 pub const IMPORT_FIRST_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum backoff of an import. If the next attempt fails too, the import ends, about two minutes after the
-/// first failure.
+/// Maximum backoff of an import. If the attempt after this backoff fails too, the import ends, about two
+/// minutes after the first failure.
 pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
-/// Bodies of one request that are written at the same time: each upload to a bucket takes some 50 ms.
+/// Bodies of one request that are written at the same time. They are written concurrently because each upload
+/// to a bucket takes about 50 ms.
 pub const IMPORT_CONCURRENT_BODIES: usize = 8;
 /// Changes that `sterna apply` requests at the same time.
 pub const APPLY_REQUESTS: usize = 8;
@@ -280,13 +293,14 @@ pub const APPLY_REQUESTS: usize = 8;
 pub const CLI_PAGE_ITEMS: usize = 500;
 
 /// Octets that a POP3 session takes from the node's memory budget to send a message: 64 KiB each for the
-/// stored, the decoded and the byte-stuffed form of a frame.
+/// stored, the decoded and the byte-stuffed form of one frame of the body.
 pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 
 /// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
 pub const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long the end of a POP3 session waits for the store to unlock the maildrop, and the interval of the retries.
+/// How long a closing POP3 session waits for the store to unlock the maildrop. This is also the interval
+/// between retries of the unlock.
 pub const POP3_UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 // --- Backups of hMailServer ---
@@ -296,7 +310,7 @@ pub const HMAILSERVER_XML_LEVELS: usize = 256;
 
 // --- Tokens of accounts ---
 
-/// Days for which a token is valid, unless its creator names a number.
+/// Default validity of a token, in days.
 pub const API_TOKEN_DEFAULT_DAYS: u32 = 90;
 /// Maximum validity of a token, in days.
 pub const API_TOKEN_MAX_DAYS: u32 = 366;
@@ -305,9 +319,10 @@ pub const APP_PASSWORD_MAX_DAYS: u32 = 3660;
 
 // --- Deleted mail ---
 
-/// Deleted messages in one page of their list, unless the request names a number.
+/// Default number of messages on one page of the list of deleted messages.
 pub const DELETED_PAGE_MESSAGES: usize = 100;
-/// Messages that one request restores, so that it ends within its timeout. The client asks again for the rest.
+/// Maximum number of messages that one request restores, so that the request finishes within its timeout. The
+/// client sends another request for the remaining messages.
 pub const UNDELETED_MESSAGES: usize = 5_000;
 
 // --- JMAP ---
@@ -315,11 +330,11 @@ pub const UNDELETED_MESSAGES: usize = 5_000;
 /// Maximum request of a JMAP client, in octets (`maxSizeRequest`). Bodies of drafts are part of it, but
 /// attachments are not.
 pub const JMAP_REQUEST_OCTETS: usize = 10 << 20;
-/// Maximum method calls in a request. aerc sends one for each folder.
+/// Maximum method calls in a request. The mail program aerc sends one call for each folder.
 pub const JMAP_CALLS: usize = 64;
 /// Requests of an account that run at the same time on a node. Further requests wait.
 pub const JMAP_CONCURRENT_REQUESTS: usize = 8;
-/// Uploads of an account at the same time on a node.
+/// Maximum concurrent uploads of one account on one node.
 pub const JMAP_CONCURRENT_UPLOADS: usize = 4;
 /// Maximum objects that one call returns (`maxObjectsInGet`), and changes that `/changes` returns.
 pub const JMAP_OBJECTS_IN_GET: usize = 1_000;
@@ -329,9 +344,9 @@ pub const JMAP_OBJECTS_IN_SET: usize = 1_000;
 pub const JMAP_QUERY_IDS: usize = 100_000;
 /// Maximum conditions in a filter.
 pub const JMAP_FILTER_CONDITIONS: usize = 200;
-/// Maximum texts in a filter: each is searched for in the messages.
+/// Maximum number of texts in a filter. Each text requires a search of the messages.
 pub const JMAP_FILTER_TEXTS: usize = 16;
-/// Octets of one text part that `bodyValues` contains at most. Longer ones are marked as truncated.
+/// Maximum size of one text part in `bodyValues`, in octets. Longer parts are cut and marked as truncated.
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
 /// Maximum total size of the responses to a request, in octets. Calls that exceed it fail.
 pub const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
@@ -345,7 +360,7 @@ pub const JMAP_REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 pub const JMAP_PARALLEL_READS: usize = 16;
 /// Messages that are added to the list of a mailbox at once.
 pub const JMAP_LIST_STEP: usize = 512;
-/// Memory of a node for the lists of messages by thread and date, in octets: about 100 per message.
+/// Size of a node's cache of message lists, in octets. Each message takes about 100 octets.
 pub const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
 /// Interval at which an event stream looks for changes that it was not notified of, and checks whether its
 /// account still exists.
@@ -355,16 +370,16 @@ pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
 /// Mailboxes of an account that an event stream watches. Changes of further mailboxes are reported after the
 /// check interval.
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
-/// Push subscriptions of an account.
+/// Maximum number of push subscriptions of one account.
 pub const PUSH_SUBSCRIPTIONS: usize = 16;
-/// Push subscriptions that an account can create within an hour. Each causes a request to a URL that the user
-/// chooses.
+/// Push subscriptions that an account can create within an hour. Each new subscription causes a request to a
+/// URL that the user chooses.
 pub const PUSH_CREATIONS_PER_HOUR: usize = 30;
 /// How long a push subscription lasts unless the client extends it (RFC 8620 §7.2).
 pub const PUSH_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Longest URL of a push subscription.
 pub const PUSH_URL_OCTETS: usize = 2048;
-/// Longest `deviceClientId`, and longest list of types.
+/// Maximum length of `deviceClientId`, and of the list of types, in octets.
 pub const PUSH_TEXT_OCTETS: usize = 512;
 /// How long a push service keeps a message for a device that is offline.
 pub const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -376,37 +391,37 @@ pub const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
 pub const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
 /// Maximum delay between retries of a push message.
 pub const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
-/// Requests of a node to push services at the same time.
+/// Maximum concurrent requests from one node to push services.
 pub const PUSH_CONCURRENT_REQUESTS: usize = 128;
-/// Idle connections to one push service.
+/// Maximum idle connections that are kept open to one push service.
 pub const PUSH_IDLE_CONNECTIONS: usize = 4;
 /// Accounts whose states are read for push at the same time.
 pub const PUSH_CONCURRENT_READS: usize = 16;
-/// Accounts with push subscriptions that are watched, with four keys each. Further ones are only read at
-/// [`JMAP_PUSH_CHECK_INTERVAL`].
+/// Maximum number of accounts with push subscriptions that are watched. Each account needs watches on four
+/// keys. Further accounts are only polled, every [`JMAP_PUSH_CHECK_INTERVAL`].
 pub const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
 /// Accounts with push subscriptions that one transaction lists.
 pub const PUSH_PAGE_ACCOUNTS: usize = 5_000;
-/// WebSockets of an account on a node.
+/// Maximum number of WebSockets of one account on one node.
 pub const JMAP_SOCKETS: usize = 32;
 /// Maximum message of a client on a WebSocket, in octets. This is less than over HTTP, because the buffer
 /// that receives the message is not counted in the node's budget.
 pub const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
 /// Maximum pieces of a file that `Blob/upload` puts together (`maxDataSources`).
 pub const JMAP_DATA_SOURCES: usize = 64;
-/// Maximum levels of files within files: attachments of attached messages.
+/// Maximum nesting depth of files, such as attachments of attached messages.
 pub const JMAP_BLOB_LEVELS: usize = 8;
 
 // --- Stores ---
 
-/// Part size for writing a large body to a local folder, in octets. A folder has no minimum part size, and
-/// each upload holds two parts in memory.
+/// Part size for writing a large body to a local folder, in octets. Parts are small because each upload holds
+/// two of them in memory, and a folder, unlike a bucket, has no minimum part size.
 pub const FOLDER_UPLOAD_PART_OCTETS: usize = 512 * 1024;
 
 // --- The process ---
 
-/// File descriptors that connections cannot use: reserved for logs, tables, bodies, DNS lookups and the admin
-/// API.
+/// File descriptors that connections cannot use, because they are reserved for logs, tables, bodies, DNS
+/// lookups and the admin API.
 pub const DESCRIPTORS_RESERVED: usize = 1_024;
 
 // --- Cleanup ---
@@ -415,7 +430,7 @@ pub const DESCRIPTORS_RESERVED: usize = 1_024;
 pub const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Accounts or domains that the upkeep reads in one batch.
 pub const UPKEEP_BATCH: usize = 100;
-/// Interval of the cleanup. Changes of the directory start it earlier.
+/// Interval of the cleanup. A change of the directory starts the cleanup earlier.
 pub const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Deleted accounts processed in one batch.
 pub const CLEANUP_BATCH: usize = 100;
@@ -429,11 +444,12 @@ pub const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
 /// The part of a promotion's duration that does not depend on the amount of data: shutdown, election, opening
 /// of the stores.
 pub const PROMOTION_BASE_TIME: Duration = Duration::from_secs(20);
-/// Age of a standby's copies at which a drill reports a problem, as the alerts do.
+/// If a standby's copies lag by this much, a drill reports a problem. The alerts use the same threshold.
 pub const STANDBY_COPY_AGE_ALARM: Duration = Duration::from_secs(300);
 /// Interval at which a standby compares its copy of the metadata with the primary region.
 pub const STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Age of held mail at which a backup region warns: longer than a restart of the primary region takes.
+/// Age of held mail at which a backup region logs a warning. This is longer than a restart of the primary
+/// region takes.
 pub const HELD_ALARM_AGE: Duration = Duration::from_secs(60 * 60);
 /// Interval at which a backup region counts the mail that it holds.
 pub const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
@@ -445,34 +461,34 @@ pub const ADMIN_QUEUE_BATCHES: usize = 20;
 /// Maximum length of the name at the start of a personal alias, in octets. Together with the random part, it
 /// must fit into a local part.
 pub const PERSONAL_ALIAS_NAME_OCTETS: usize = 32;
-/// Longest life of a personal alias that expires, in days.
+/// Maximum lifetime of a personal alias that has an expiry date, in days.
 pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
 /// Maximum records of the directory that are read for one page of a search. A page can therefore be empty
 /// although more pages follow.
 pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
 /// Accounts for which the storage use is read at the same time.
 pub const ADMIN_USAGE_PARALLEL: usize = 32;
-/// Selected messages that are changed at the same time.
+/// Maximum number of queued messages that a bulk action changes at the same time.
 pub const ADMIN_QUEUE_PARALLEL: usize = 32;
 /// Maximum messages on one page of the message trace.
 pub const ADMIN_TRACE_ITEMS: usize = 1000;
-/// Longest value in the audit log, in octets. Longer ones are shortened.
+/// Longest value in the audit log, in octets. Longer values are shortened.
 pub const AUDIT_VALUE_OCTETS: usize = 1_000;
 /// Maximum fields, and maximum objects, in one entry of the audit log, so that the entry fits into one stored
 /// value.
 pub const AUDIT_VALUES: usize = 30;
 /// Interval for removing expired results of operations, and old entries of the message trace.
 pub const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// How long the key of a deleted domain is kept: longer than a message from one of its users can wait in the
-/// queue, so that it can still be delivered or bounced.
+/// How long the key of a deleted domain is kept. This is longer than a message from one of the domain's users
+/// can wait in the queue, so that such a message can still be delivered or bounced.
 pub const DOMAIN_KEY_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 
 /// Interval at which recorded durations are added to their histograms.
 pub const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval at which the queue is counted for the metrics.
 pub const QUEUE_COUNT_INTERVAL: Duration = Duration::from_secs(15);
-/// Pause after each count, as a multiple of its duration: counting a long queue takes at most a twentieth of
-/// the time.
+/// Pause after each count of the queue, as a multiple of the time that the count took. Counting a long queue
+/// therefore takes at most a twentieth of the node's time.
 pub const QUEUE_COUNT_SHARE: u32 = 20;
 
 /// How long remaining tasks may run after the server has stopped.
@@ -480,13 +496,14 @@ pub const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 // --- Cluster ---
 
-/// Maximum calls in flight per node and channel, including those on the watch channel that wait for a change.
-/// Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects a caller
-/// that sends more than twice this number of calls, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
+/// Maximum calls in flight per node and channel, including the calls on the watch channel that wait for a
+/// change. Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects
+/// a caller that sends more than twice this number of calls, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
 pub const CALLS_IN_FLIGHT: usize = 4096;
 /// Maximum total size of the requests in flight, in octets: two calls of maximum size.
 pub const CALLS_IN_FLIGHT_OCTETS: usize = 64 << 20;
-/// Maximum calls queued behind those in flight. Beyond it a call fails at once, as not sent.
+/// Maximum number of calls that wait behind the calls in flight. A further call fails at once, with an error
+/// that says that it was not sent.
 pub const CALLS_WAITING: usize = 16 * 1024;
 /// Maximum total size of the queued requests, in octets.
 pub const CALLS_WAITING_OCTETS: usize = 128 << 20;
@@ -494,10 +511,10 @@ pub const CALLS_WAITING_OCTETS: usize = 128 << 20;
 pub const CALL_WINDOW_OCTETS: u32 = 4 << 20;
 /// HTTP/2 connection window in octets.
 pub const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
-/// Maximum header section of a call, in octets: a path and a length.
+/// Maximum size of a call's header section, in octets. The section contains only a path and a length.
 pub const CALL_HEADER_OCTETS: u32 = 4 * 1024;
-/// Maximum handshake message, in octets. With a longer one the connection cannot be used: its calls are
-/// rejected.
+/// Maximum size of the handshake message, in octets. If the message is longer, all calls on that connection
+/// are rejected.
 pub const HELLO_OCTETS: usize = 4 * 1024;
 /// Characters of another node's error message that are passed on.
 pub const REFUSAL_CHARACTERS: usize = 500;
@@ -508,7 +525,7 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// Initial backoff after a failed connection. It doubles with each failure.
 pub const CONNECT_BACKOFF_MIN: Duration = Duration::from_millis(50);
-/// Maximum backoff.
+/// Maximum backoff between attempts to connect to another node.
 pub const CONNECT_BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// Maximum addresses tried for one host name.
 pub const ADDRESSES_TRIED: usize = 8;
@@ -516,7 +533,7 @@ pub const ADDRESSES_TRIED: usize = 8;
 pub const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// Interval of HTTP/2 pings between nodes.
 pub const PING_INTERVAL: Duration = Duration::from_secs(2);
-/// Timeout for the response to a ping: longer than a full socket buffer takes to drain on a slow link.
+/// Timeout for the response to a ping. It is longer than a full socket buffer takes to drain on a slow link.
 pub const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a TLS handshake on the cluster port.
 pub const CLUSTER_HANDSHAKE: Duration = Duration::from_secs(10);
@@ -537,8 +554,8 @@ pub const JOIN_OCTETS: usize = 512 * 1024;
 pub const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for asking another node which cluster it belongs to.
 pub const FORMATION_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a node without a cluster asks again. Nodes start at about the same time, and their names may
-/// appear in DNS only after that.
+/// How often a node without a cluster asks the other nodes again which cluster they belong to. Nodes start at
+/// about the same time, and a node's name may appear in DNS only after it has started.
 pub const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node waits for a cluster before it logs the reason as a warning, and the interval at which it
 /// repeats that warning.
@@ -558,21 +575,24 @@ pub const DISCONNECT_GRACE: Duration = Duration::from_millis(150);
 pub const CONCURRENT_JOINS: usize = 8;
 /// Minimum interval between log lines about rejected join requests.
 pub const REFUSALS_LOG_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum file in the folder `cluster`, in octets. A larger file ends the start with an error that names it.
+/// Maximum size of a file in the folder `cluster`, in octets. If a file is larger, the server fails to start,
+/// with an error that names the file.
 pub const CLUSTER_FILE_OCTETS: usize = 1 << 20;
 /// Lifetime of the cluster's CA certificate.
 pub const AUTHORITY_LIFETIME: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// Lifetime of a node certificate. A node that was off for longer must join again.
 pub const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
-/// Lifetime of a frontend's certificate. After that the cluster forgets a frontend that has left.
+/// Lifetime of a frontend's certificate. After a frontend has left, the cluster keeps its entry until the
+/// certificate has expired.
 pub const FRONTEND_CERTIFICATE_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often the leader looks for frontends that do not answer.
 pub const FRONTENDS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a frontend may be silent until it is removed from the cluster. It joins anew if it still runs.
+/// How long a frontend may fail to answer before it is removed from the cluster. If the frontend is still
+/// running, it joins again.
 pub const FRONTEND_SILENCE: Duration = Duration::from_secs(2 * 60);
-/// How long a frontend that stops waits for the cluster to remove it.
+/// How long a stopping frontend waits for the cluster to remove it.
 pub const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How far a certificate's start is dated back, because clocks of nodes differ.
+/// How far the start of a certificate's validity is backdated, because the clocks of nodes differ.
 pub const CERTIFICATE_SKEW: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often a node checks whether its certificate is due for renewal, or not valid yet because the clock was
 /// changed.
@@ -583,39 +603,40 @@ pub const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_secs(5 * 60);
 pub const ROSTER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry interval after a failed read of the node list.
 pub const ROSTER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a node raises the generation of its data, with two requests to the bucket. A copy of a running
-/// node's data folder is recognized as old once this time has passed, or once the node has stopped.
+/// How often a node raises the generation of its data. Each increase takes two requests to the bucket. A copy
+/// of a running node's data folder is recognized as old once this time has passed, or once the node has
+/// stopped.
 pub const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
 /// Retry interval while a node that has started has not yet managed to compare its generation with the one in
 /// the bucket.
 pub const GENERATION_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node that stops waits for the bucket to save the generation of its data.
+/// How long a stopping node waits for the bucket to store the generation of the node's data.
 pub const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
-/// By how much `sterna cluster recover` raises the generation of lost nodes. This is more than interrupted
-/// starts of a node can raise it.
+/// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts of a node
+/// also raise its generation, but never by this much.
 pub const SKIPPED_GENERATIONS: u64 = 1 << 32;
-/// How often a node checks whether commits are answered, and whether its Raft groups can be read.
+/// How often a node checks whether commits complete, and whether its Raft groups can be read.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Time without an answered commit after which the node is not ready: longer than the election of a leader,
-/// and than [`COMMIT_PROBE_DELAY`].
+/// Time without a completed commit after which the node is not ready. It is longer than a leader election
+/// takes, and longer than [`COMMIT_PROBE_DELAY`].
 pub const COMMIT_ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
-/// Time without an answered commit after which the node makes a probe commit. Longer than the interval of the
-/// queue's heartbeats, so that a healthy node needs no probes.
+/// Time without a completed commit after which the node makes a probe commit. It is longer than the interval
+/// of the queue's heartbeats, so that a healthy node needs no probes.
 pub const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
 /// Timeout for a probe commit, after which the next probe is tried. It is longer than [`COMMIT_TIMEOUT`] of
 /// the storage layer, so that the next probe goes to another voter.
 ///
 /// [`COMMIT_TIMEOUT`]: sterna_storage::limits::COMMIT_TIMEOUT
 pub const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Time without a successful commit after which port 25 closes. Until then senders get `451`, and most come
-/// back later to the same server.
+/// Time without a successful commit after which port 25 closes. Until then senders get `451`, and most of
+/// them retry later at the same server.
 pub const MX_SILENCE: Duration = Duration::from_secs(30);
 /// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
 pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for reading from a Raft group while this node shuts down.
 pub const LOST_QUORUM_INTERVAL: Duration = Duration::from_secs(1);
-/// Failed reads after which the quorum counts as lost. Together they take longer than the election of a
-/// leader.
+/// Number of failed reads after which the quorum counts as lost. Together these reads take longer than a
+/// leader election.
 pub const LOST_QUORUM_CHECKS: usize = 3;
 /// How often a starting node checks whether a Raft group is available.
 pub const GROUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -623,18 +644,18 @@ pub const GROUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a command that changed the directory waits until all nodes have applied the change.
 pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a node waits to apply a change before it answers that it has not: less than
-/// [`PROPAGATION_TIMEOUT`], so that the answer arrives in time.
+/// How long a node that is asked about a directory change waits for the change, before it answers that the
+/// change is not applied yet. This is less than [`PROPAGATION_TIMEOUT`], so that the answer arrives in time.
 pub const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Maximum requests of other nodes that wait for a change at the same time: each takes a few hundred octets.
-/// Beyond this limit a node answers at once, without waiting for the change.
+/// Maximum requests of other nodes that wait for a change at the same time. Each request takes a few hundred
+/// octets. Beyond this limit a node answers at once, without waiting for the change.
 pub const PROPAGATION_POLLS: usize = 4096;
-/// Maximum nodes that can join with one token.
+/// Maximum nodes that can join with one join token.
 pub const TOKEN_USES: u32 = 100;
-/// Maximum validity of a token.
+/// Maximum validity of a join token.
 pub const TOKEN_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// How long an offline command waits for a Raft group with a single voter: an election, and replaying its
-/// log.
+/// How long an offline command waits for a Raft group with a single voter. The time covers an election and
+/// the replay of the group's log.
 pub const OFFLINE_GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a migration listens for heartbeats of servers that still run: three heartbeat intervals.
 pub const MIGRATION_HEARTBEAT_WAIT: Duration = Duration::from_secs(15);
@@ -649,5 +670,5 @@ pub const MIGRATION_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a node waits after a failed backup before it makes another one.
 pub const BACKUP_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Mailboxes and accounts that the response about a merge of regions lists.
+/// Maximum number of mailboxes and accounts that are listed in the response to a merge of regions.
 pub const MERGED_ITEMS_LISTED: usize = 10_000;

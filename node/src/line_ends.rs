@@ -11,7 +11,7 @@ pub(crate) fn bare_line_feeds(message: &[u8]) -> usize {
     bare
 }
 
-/// Inserts a CR before each bare LF; `missing` is their number.
+/// Inserts a CR before each bare LF; `missing` is the number of bare LFs.
 pub(crate) fn with_line_ends(message: &[u8], missing: usize) -> Vec<u8> {
     let mut mended = Vec::with_capacity(message.len() + missing);
     for line in message.split_inclusive(|byte| *byte == b'\n') {

@@ -13,7 +13,7 @@ use sterna_storage::types::Address;
 
 use crate::config::Config;
 
-/// Path of the pages; below it are the address of a list and the token of a member.
+/// Path prefix of the pages. It is followed by the address of a list and the token of a member.
 const PATH: &str = "/lists";
 
 /// Returns the base URL of the unsubscribe links in mail; `None` if this installation serves no HTTPS.

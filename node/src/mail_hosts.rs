@@ -1,4 +1,4 @@
-//! Names of the installation's mail servers, as other systems must know them.
+//! Names of the installation's mail servers, as they are published to other systems.
 
 use std::sync::Arc;
 
@@ -20,9 +20,9 @@ pub struct MailHostSource {
 /// Names of the mail servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailHosts {
-    /// In the primary region; at least one.
+    /// Names of the servers in the primary region; at least one.
     pub primary: Vec<DomainName>,
-    /// In backup regions.
+    /// Names of the servers in backup regions.
     pub backup: Vec<DomainName>,
 }
 

@@ -19,7 +19,7 @@ pub struct AcmeSection {
     pub enabled: bool,
     /// Email address at which the authority may contact the operator.
     pub contact: Option<Address>,
-    /// Names in the default certificate; empty: the public names of the installation.
+    /// Names in the default certificate. If the list is empty, the installation's public names are used.
     pub names: Vec<CertificateName>,
     /// How the authority checks that the names belong to this server.
     pub challenge: ChallengeKind,
@@ -27,15 +27,15 @@ pub struct AcmeSection {
     pub directory: String,
     /// PEM file with an additional CA certificate for connections to `directory`.
     pub authority: Option<PathBuf>,
-    /// Kind of certificate, if the authority offers several.
+    /// Certificate profile to request, if the authority offers several.
     pub profile: Option<String>,
     /// Key id of an existing account at the authority (external account binding).
     pub account: Option<String>,
-    /// File with the key of that account, in base64url.
+    /// File with the key for `account`, in base64url.
     pub account_key_file: Option<PathBuf>,
     /// Name server for `dns-01`.
     pub dns: AcmeDnsSection,
-    /// Further certificates, for clients that request a name in them.
+    /// Further certificates. Each is presented to clients that request one of its names.
     pub domain: Vec<AcmeDomain>,
 }
 
@@ -45,9 +45,9 @@ pub struct AcmeSection {
 pub struct AcmeDnsSection {
     /// Primary name server, which accepts updates (RFC 2136).
     pub server: Option<SocketAddr>,
-    /// File with the TSIG key for these updates.
+    /// File with the TSIG key that signs the DNS updates.
     pub key_file: Option<PathBuf>,
-    /// Time until all name servers of a zone have a new record.
+    /// Time to wait for a new record to reach all name servers of its zone.
     pub wait_seconds: u64,
 }
 
@@ -59,7 +59,7 @@ pub struct AcmeDomain {
     pub names: Vec<CertificateName>,
 }
 
-/// How an authority checks names.
+/// How a certificate authority verifies that the server controls a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 pub enum ChallengeKind {
     /// A request to port 80 (RFC 8555 §8.3).
@@ -135,8 +135,8 @@ impl std::fmt::Display for CertificateName {
 }
 
 impl AcmeSection {
-    /// Returns the names of each certificate, the default one first. `public_names` are those of the
-    /// installation.
+    /// Returns the names of each certificate, starting with the default certificate. `public_names` are the
+    /// installation's public names.
     pub fn certificates(&self, public_names: &[DomainName]) -> Vec<Vec<String>> {
         let text = |names: &[CertificateName]| names.iter().map(ToString::to_string).collect();
         let default = match &self.names[..] {
@@ -146,7 +146,8 @@ impl AcmeSection {
         std::iter::once(default).chain(self.domain.iter().map(|domain| text(&domain.names))).collect()
     }
 
-    /// Returns the names of the authority in CAA records, the usual one first; none if they are not known.
+    /// Returns the names that identify the authority in CAA records, the usual name first. The list is empty
+    /// for an unknown authority.
     pub fn caa_issuers(&self) -> &'static [&'static str] {
         let directory = url::Url::parse(&self.directory).ok();
         match directory.as_ref().and_then(url::Url::host_str).unwrap_or_default() {
@@ -156,7 +157,7 @@ impl AcmeSection {
         }
     }
 
-    /// Returns invalid combinations.
+    /// Returns the errors for invalid combinations of settings.
     pub(super) fn check(&self) -> Vec<InvalidSetting> {
         let mut wrong = Vec::new();
         if !self.enabled {
@@ -198,7 +199,7 @@ impl AcmeSection {
         })
     }
 
-    /// Returns all paths.
+    /// Returns all paths in the section, so that relative ones can be resolved.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         [&mut self.authority, &mut self.account_key_file, &mut self.dns.key_file].into_iter().flatten()
     }

@@ -9,7 +9,7 @@ use sterna_storage::trace::Retention;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditSection {
-    /// How long changes are kept; 0 records none.
+    /// Number of days for which changes are kept. With 0, no changes are recorded.
     pub days: u64,
 }
 
@@ -25,7 +25,7 @@ impl AuditSection {
         self.days > 0
     }
 
-    /// Returns what the cleanup keeps.
+    /// Returns the retention limits that the cleanup applies to the audit log.
     pub fn retention(&self) -> Retention {
         Retention { age: Duration::from_secs(self.days * 24 * 60 * 60), octets: u64::MAX }
     }

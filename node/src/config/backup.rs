@@ -13,7 +13,7 @@ use super::error::InvalidSetting;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BackupSection {
-    /// Folder or kind of bucket.
+    /// Kind of storage: a folder, or a bucket of one of the supported services.
     pub store: BackupStore,
     /// Folder for `store = "folder"`.
     pub folder: Option<PathBuf>,
@@ -23,9 +23,10 @@ pub struct BackupSection {
     pub prefix: String,
     /// Region for request signatures (S3).
     pub region: Option<String>,
-    /// URL of the service; `None`: the cloud provider's own.
+    /// URL of the service. If `None`, the cloud provider's standard endpoint is used.
     pub endpoint: Option<String>,
-    /// Puts the bucket's name into the URL's path instead of its host; `None`: true if an endpoint is set.
+    /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, it does so when
+    /// `endpoint` is set.
     pub path_style: Option<bool>,
     /// Allows an `http://` endpoint.
     pub plain_http: bool,
@@ -33,17 +34,17 @@ pub struct BackupSection {
     pub account: Option<String>,
     /// Source of the credentials.
     pub credentials: CredentialsSource,
-    /// File for `credentials = "file"`.
+    /// File with the credentials, for `credentials = "file"`.
     pub credentials_file: Option<PathBuf>,
     /// PEM file with an additional CA certificate for the endpoint; the system's CAs stay trusted.
     pub authority: Option<PathBuf>,
     /// URL of a proxy; `None`: no proxy, whatever the environment variables say.
     pub proxy: Option<String>,
-    /// Time between two automatic backups; 0 makes none.
+    /// Time between two automatic backups. With 0, no automatic backups are made.
     pub interval_seconds: u64,
-    /// Limit for reading and writing; 0: none.
+    /// Rate limit for reading and writing; 0 means no limit.
     pub octets_per_second: u64,
-    /// Latest backups to keep.
+    /// Number of most recent backups to keep.
     pub keep_last: usize,
     /// Number of days for which the last backup of the day is kept.
     pub keep_daily: usize,
@@ -117,7 +118,7 @@ const BUCKET_SETTINGS: [(&str, &str); 8] = [
 ];
 
 impl BackupSection {
-    /// Returns where backups are stored; `None` if none are made.
+    /// Returns where backups are stored; `None` if backups are turned off.
     pub fn location(&self) -> Option<BackupLocation> {
         match self.store {
             BackupStore::None => None,
@@ -136,7 +137,8 @@ impl BackupSection {
         }
     }
 
-    /// Returns the bucket's settings as a `[bodies]` section, which has the same bucket settings.
+    /// Returns the bucket settings of this section in the form of a `[bodies]` section, which uses the same
+    /// settings.
     fn like_bodies(&self) -> BodiesSection {
         let store = match self.store {
             BackupStore::None | BackupStore::Folder => StoreKind::Folder,

@@ -18,9 +18,9 @@ pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BodiesSection {
-    /// Folder or kind of bucket.
+    /// Kind of storage: a folder, or a bucket of one of the supported services.
     pub store: StoreKind,
-    /// Folder for `store = "folder"`; `None`: `bodies` in the data folder.
+    /// Folder for `store = "folder"`. If `None`, the folder `bodies` in the data folder is used.
     pub folder: Option<PathBuf>,
     /// Name of the bucket, or of the container on Azure.
     pub bucket: Option<String>,
@@ -28,9 +28,10 @@ pub struct BodiesSection {
     pub prefix: String,
     /// Region for request signatures (S3).
     pub region: Option<String>,
-    /// URL of the service; `None`: the cloud provider's own.
+    /// URL of the service. If `None`, the cloud provider's standard endpoint is used.
     pub endpoint: Option<String>,
-    /// Puts the bucket's name into the URL's path instead of its host; `None`: true if an endpoint is set.
+    /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, it does so when
+    /// `endpoint` is set.
     pub path_style: Option<bool>,
     /// Allows an `http://` endpoint.
     pub plain_http: bool,
@@ -38,7 +39,7 @@ pub struct BodiesSection {
     pub account: Option<String>,
     /// Source of the credentials.
     pub credentials: CredentialsSource,
-    /// File for `credentials = "file"`.
+    /// File with the credentials, for `credentials = "file"`.
     pub credentials_file: Option<PathBuf>,
     /// PEM file with an additional CA certificate for the endpoint; the system's CAs stay trusted.
     pub authority: Option<PathBuf>,
@@ -46,23 +47,23 @@ pub struct BodiesSection {
     pub proxy: Option<String>,
     /// Timeout for connecting.
     pub connect_timeout_seconds: u64,
-    /// Request timeout, plus one second for each MiB.
+    /// Base timeout of a request. One second is added for each MiB.
     pub timeout_seconds: u64,
     /// Maximum number of concurrent requests.
     pub requests: usize,
-    /// Limits the bodies above `staging_octets` that are stored with the metadata while the bucket is
-    /// unavailable, in total octets.
+    /// Maximum total size, in octets, of the bodies larger than `staging_octets` that are stored with the
+    /// metadata while the bucket is unavailable.
     pub away_octets: u64,
     /// Bodies up to this size are committed with the metadata and packed into segments later.
     pub staging_octets: usize,
     /// Segment size: a segment is written once this many staged octets are waiting.
     pub segment_octets: usize,
-    /// A segment is written at the latest this long after its first body arrived.
+    /// Maximum time from the arrival of a segment's first body until the segment is written.
     pub segment_age_seconds: u64,
     /// Size of the cache of bodies, in octets.
     pub cache_octets: u64,
-    /// How long an unreferenced object is kept before it is deleted; `None`: an hour in the data folder, 30 days
-    /// elsewhere.
+    /// How long an unreferenced object is kept before it is deleted. The default is an hour if a backup of
+    /// the data folder contains the bodies too, and 30 days otherwise.
     pub grace_seconds: Option<u64>,
 }
 

@@ -12,9 +12,9 @@ use sterna_storage::types::DomainName;
 pub struct DoctorSection {
     /// Whether this node may run the checks each day.
     pub daily: bool,
-    /// Hour of that run, in UTC.
+    /// Hour of the daily run, in UTC.
     pub hour: u8,
-    /// An external domain. A check connects to its mail hosts.
+    /// An external domain. A check connects to this domain's mail hosts to test that mail can leave.
     pub outbound_domain: Option<DomainName>,
     /// NTP server with which a check compares the clock.
     pub time_server: Option<SocketAddr>,

@@ -20,7 +20,7 @@ impl Environment {
         Self { address: std::env::var(CLUSTER_ADDRESS).ok(), frontend: std::env::var(CLUSTER_FRONTEND).ok() }
     }
 
-    /// Replaces the settings. Returns the invalid ones.
+    /// Overrides the settings in `cluster` with the variables. Returns an error for each invalid value.
     pub(super) fn apply(&self, cluster: &mut ClusterSection) -> Vec<InvalidSetting> {
         let mut wrong = Vec::new();
         match self.address.as_deref().map(|address| without_needless_brackets(address).parse()) {

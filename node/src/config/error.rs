@@ -17,7 +17,7 @@ pub struct ConfigError {
     pub line: Option<usize>,
     /// Path of the setting, for example `smtp.recipients`; empty if the error is not about a setting.
     pub key: String,
-    /// The problem.
+    /// Description of the problem.
     pub message: String,
 }
 
@@ -25,7 +25,7 @@ pub struct ConfigError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigErrors {
     file: Option<String>,
-    /// At least one.
+    /// The errors; never empty.
     pub errors: Vec<ConfigError>,
 }
 
@@ -95,7 +95,7 @@ fn line_of(text: &str, at: usize) -> usize {
     1 + text.as_bytes()[..at.min(text.len())].iter().filter(|octet| **octet == b'\n').count()
 }
 
-/// Returns the position of the setting `path`, or of the nearest table above it.
+/// Returns the position of the setting `path`, or of the nearest table that would contain it.
 fn place_of(table: &DeTable<'_>, path: &str) -> Option<usize> {
     let (first, rest) = path.split_once('.').unwrap_or((path, ""));
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first)?;

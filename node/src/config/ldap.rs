@@ -7,12 +7,12 @@ use serde::Deserialize;
 use sterna_gateway::login::{LdapConfig, LdapUser};
 use sterna_storage::types::DomainName;
 
-/// One checked table `[[login.ldap]]`.
+/// A validated `[[login.ldap]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "LdapTable")]
 pub struct LdapSection(LdapConfig);
 
-/// The table as written.
+/// The table as written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct LdapTable {
@@ -30,7 +30,7 @@ struct LdapTable {
     hash_attribute: Option<String>,
 }
 
-/// The setting `tls` of a directory.
+/// The setting `tls` of an LDAP directory.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum TlsSetting {
@@ -45,7 +45,7 @@ impl LdapSection {
         self.0.clone()
     }
 
-    /// Returns the file with the password for searches, if there is one.
+    /// Returns the file with the bind password for LDAP searches, if one is configured.
     pub(super) fn password_file(&self) -> Option<PathBuf> {
         match &self.0.user {
             LdapUser::Search { reader: Some((_, file)), .. } => Some(file.clone()),
@@ -68,7 +68,7 @@ impl LdapSection {
     }
 }
 
-/// Returns warnings about valid tables.
+/// Returns warnings about tables that are valid but probably contain a mistake.
 pub(super) fn warnings(tables: &[LdapSection]) -> Vec<String> {
     tables.iter().filter_map(LdapSection::warning).collect()
 }

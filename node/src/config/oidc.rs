@@ -7,12 +7,12 @@ use serde::Deserialize;
 use sterna_gateway::login::{IdentityProviderConfig, IntrospectionConfig};
 use sterna_storage::types::DomainName;
 
-/// One checked table `[[login.oidc]]`.
+/// A validated `[[login.oidc]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "OidcTable")]
 pub struct OidcSection(IdentityProviderConfig);
 
-/// The table as written.
+/// The table as written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OidcTable {
@@ -38,7 +38,7 @@ impl OidcSection {
         self.0.clone()
     }
 
-    /// Returns the file with the client's secret, if there is one.
+    /// Returns the file with the OAuth client secret, if one is configured.
     pub(super) fn secret_file(&self) -> Option<PathBuf> {
         Some(self.0.introspection.as_ref()?.secret_file.clone())
     }

@@ -3,17 +3,17 @@
 use serde::Deserialize;
 use url::Url;
 
-/// One checked table `[monitoring.opentelemetry]`.
+/// A validated `[monitoring.opentelemetry]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "Table")]
 pub struct OpenTelemetrySection {
     /// URL to which traces are posted, as OTLP over HTTP.
     pub url: Url,
-    /// Share of the traces that are sent, from 0 to 1.
+    /// Fraction of all traces that is sent, from 0 to 1.
     pub ratio: f64,
 }
 
-/// The table as written.
+/// The table as written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
@@ -29,7 +29,7 @@ fn all() -> f64 {
 impl TryFrom<Table> for OpenTelemetrySection {
     type Error = String;
 
-    /// Adds the usual path to an endpoint that has none.
+    /// Validates the table. If the endpoint has no path, adds the standard OTLP path.
     fn try_from(Table { endpoint, ratio }: Table) -> Result<Self, Self::Error> {
         let url = Url::parse(&endpoint).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
         let Some(mut url) = url else {

@@ -1,5 +1,5 @@
-//! `[[outbound.route]]`: how mail for some domains leaves. Settings that contradict each other are refused when
-//! the table is read.
+//! `[[outbound.route]]`: how mail for particular domains is sent. Settings that contradict each other are
+//! refused when the table is read.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -10,12 +10,12 @@ use sterna_gateway::outbound::{
 };
 use sterna_storage::types::DomainName;
 
-/// One checked table `[[outbound.route]]`.
+/// A validated `[[outbound.route]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "RouteTable")]
 pub struct RouteSection(RouteConfig);
 
-/// The table as written.
+/// The table as written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RouteTable {
@@ -86,7 +86,7 @@ impl RouteSection {
         login.map(|login| &mut login.password_file).into_iter().chain(&mut self.0.authority)
     }
 
-    /// Returns a warning if the password can be read on the network.
+    /// Returns a warning if the relay password would be sent over the network without TLS.
     fn warning(&self) -> Option<String> {
         let RelayConfig { host, login: Some(_), .. } = self.0.relay.as_ref()? else { return None };
         (self.0.tls == TlsPolicy::Off && !is_loopback(host)).then(|| {
@@ -95,7 +95,7 @@ impl RouteSection {
     }
 }
 
-/// Returns whether a name or IP address is that of this machine's loopback interface.
+/// Returns whether a host name or IP address refers to this machine's loopback interface.
 pub(super) fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
@@ -118,7 +118,7 @@ pub(super) fn conflicts(routes: &[RouteSection], ipv6: bool) -> Vec<String> {
     wrong
 }
 
-/// Returns warnings about valid tables.
+/// Returns warnings about tables that are valid but probably contain a mistake.
 pub(super) fn warnings(routes: &[RouteSection]) -> Vec<String> {
     routes.iter().filter_map(RouteSection::warning).collect()
 }
@@ -239,7 +239,7 @@ fn tls(table: &RouteTable, relay: Option<&RelayConfig>) -> Result<TlsPolicy, Str
     })
 }
 
-/// Checks the source addresses. Returns the family to try first.
+/// Checks the source addresses. Returns the address family to try first.
 fn check_addresses(table: &RouteTable, sources: &[SourceAddress]) -> Result<AddressFamily, String> {
     let first_family = match table.address_family {
         Some(FamilySetting::Ipv4) => AddressFamily::Ipv4,

@@ -9,9 +9,10 @@ use super::error::InvalidSetting;
 #[derive(Debug, Clone, PartialEq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProxyProtocolSection {
-    /// Networks of the load balancers. Connections from there must begin with a PROXY header.
+    /// Networks of the load balancers. Connections from these networks must begin with a PROXY header.
     pub networks: Vec<Network>,
-    /// Listen ports on which the PROXY header is expected; empty: all ports for mail clients and servers.
+    /// Listen ports on which the PROXY header is expected. If the list is empty, it is expected on all ports
+    /// for mail clients and servers.
     pub ports: Vec<u16>,
 }
 

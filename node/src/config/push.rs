@@ -1,4 +1,4 @@
-//! `[push]`: notifications of JMAP clients through push services.
+//! `[push]`: notifications that are sent to JMAP clients through push services.
 
 use std::path::PathBuf;
 
@@ -11,9 +11,9 @@ use sterna_gateway::net::ip_network::Network;
 pub struct PushSection {
     /// Whether this node accepts push subscriptions and sends notifications.
     pub enabled: bool,
-    /// Networks outside the public internet in which push services may be.
+    /// Networks outside the public internet in which the server may contact push services.
     pub private_networks: Vec<Network>,
-    /// PEM file with a CA that is trusted besides those of the system.
+    /// PEM file with a CA certificate that is trusted in addition to the system's CAs.
     pub authority: Option<PathBuf>,
 }
 

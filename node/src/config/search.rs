@@ -9,7 +9,7 @@ use sterna_gateway::documents::DocumentConverter;
 pub struct SearchSection {
     /// Whether this node writes and uses the index.
     pub index: bool,
-    /// Whether the index has the text of attached PDF files and office documents.
+    /// Whether the index includes the text of attached PDF files and office documents.
     pub documents: bool,
     /// Size of the cache of opened index parts, in octets.
     pub cache_octets: u64,
@@ -19,7 +19,8 @@ impl SearchSection {
     /// Returns the converter for attached documents. It starts this program in a new process for each
     /// document.
     pub fn document_converter(&self) -> Option<DocumentConverter> {
-        // `/proc/self/exe` is still the running program after an update has replaced its file.
+        // `/proc/self/exe` still refers to the running program after an update has replaced the program's
+        // file.
         self.documents.then(|| DocumentConverter::new("/proc/self/exe", &["document-text"]))
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn any_address(port: u16) -> Vec<SocketAddr> {
 pub struct ServerSection {
     /// Host name for greetings and headers; `None`: the machine's host name.
     pub host_name: Option<DomainName>,
-    /// Names for MX and SRV records; empty: the host name.
+    /// Names for MX and SRV records. If the list is empty, the host name is used.
     pub public_names: Vec<DomainName>,
     /// Data folder: metadata, bodies, keys.
     pub data: PathBuf,
@@ -82,7 +82,7 @@ pub enum MetadataEngine {
     FoundationDb,
 }
 
-/// Why the engine `foundationdb` is refused in a build without it.
+/// Error text for the engine `foundationdb` in a build without FoundationDB support.
 pub(crate) const NO_FOUNDATIONDB: &str =
     "this program was built without the Cargo feature \"foundationdb\", which this engine needs";
 
@@ -150,7 +150,7 @@ pub struct SmtpSection {
     pub message_octets: u64,
     /// Maximum recipients per message.
     pub recipients: usize,
-    /// Maximum recipients at other systems within a day, for each account.
+    /// Maximum number of recipients at other mail systems to which one account may send within a day.
     pub recipients_per_day: u32,
     /// Maximum connections per listener.
     pub connections: usize,
@@ -238,8 +238,8 @@ impl Default for ManageSieveSection {
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpSection {
-    /// Listen addresses for the admin API and health checks. Without TLS: use loopback, or a reverse proxy
-    /// with TLS.
+    /// Listen addresses for the admin API and health checks. These ports have no TLS, so use a loopback
+    /// address or a reverse proxy with TLS.
     pub listen: Vec<SocketAddr>,
     /// File with the admin API token, created if missing; `None`: `admin.token` in the data folder.
     pub token_file: Option<PathBuf>,
@@ -257,7 +257,7 @@ impl Default for HttpSection {
 pub struct MonitoringSection {
     /// Listen addresses for health checks and metrics, without TLS and without a token.
     pub listen: Vec<SocketAddr>,
-    /// Where traces are sent; `None`: none are.
+    /// Where traces are sent. If `None`, no traces are sent.
     pub opentelemetry: Option<OpenTelemetrySection>,
 }
 
@@ -270,7 +270,8 @@ pub struct ClusterSection {
     /// Host and port at which other nodes reach this one. The environment variable
     /// `STERNA_CLUSTER_ADDRESS` takes precedence.
     pub address: Option<NodeAddress>,
-    /// Addresses of the nodes that vote. With them the nodes create the cluster and join it by themselves.
+    /// Addresses of the nodes that vote. If they are set, the nodes create the cluster and join it
+    /// automatically.
     pub voters: Vec<NodeAddress>,
     /// File with the secret by which nodes recognize each other before they have certificates.
     pub secret_file: Option<PathBuf>,
@@ -294,7 +295,7 @@ pub struct LoginSection {
     pub shared_sources: Vec<Network>,
     /// Memory cost of a password hash in KiB.
     pub hash_memory_kib: u32,
-    /// Time cost of a password hash: passes over that memory.
+    /// Time cost of a password hash: the number of passes over its memory.
     pub hash_passes: u32,
     /// Threads for password hashing, at most the number of CPU cores.
     pub hash_threads: usize,
@@ -302,7 +303,7 @@ pub struct LoginSection {
     pub password_characters: usize,
     /// How long a node without quorum accepts logins from its local replica of the directory.
     pub cut_off_seconds: u64,
-    /// Whether SCRAM is offered once it works for all accounts.
+    /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
@@ -356,7 +357,7 @@ impl LoginSection {
 #[derive(Debug, Clone, PartialEq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsSection {
-    /// DNS servers; empty: those of the system.
+    /// DNS servers. If the list is empty, the system's DNS servers are used.
     pub servers: Vec<SocketAddr>,
 }
 
@@ -380,7 +381,8 @@ pub struct OutboundSection {
     pub port: u16,
     /// Whether to send mail over IPv6.
     pub ipv6: bool,
-    /// Addresses from which mail leaves, for SPF records; empty: those in the MX records.
+    /// Public addresses from which mail is sent, for SPF records. If the list is empty, SPF records allow
+    /// only the hosts in the MX records.
     pub public_addresses: Vec<Network>,
     /// Allows delivery to loopback addresses.
     pub loopback: bool,
@@ -392,9 +394,9 @@ pub struct OutboundSection {
     pub connections: usize,
     /// Maximum concurrent deliveries to one domain.
     pub connections_per_destination: usize,
-    /// Relay hosts, source addresses and TLS for some domains, or all.
+    /// Routes, which set the relay host, source addresses and TLS for particular domains or for all domains.
     pub route: Vec<RouteSection>,
-    /// Rules for how to react to the replies of receiving servers.
+    /// Rules that determine how replies of receiving servers are handled.
     pub reply: Vec<ReplyRule>,
 }
 
@@ -443,7 +445,7 @@ pub struct QueueSection {
     pub delay_notice_seconds: u64,
     /// Age of a message at which delivery is given up and the sender gets a bounce.
     pub lifetime_seconds: u64,
-    /// Messages processed concurrently.
+    /// Maximum number of messages that are processed concurrently.
     pub entries: usize,
 }
 

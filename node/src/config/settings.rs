@@ -52,9 +52,9 @@ pub struct Config {
     pub pop3: Pop3Section,
     /// ManageSieve listeners.
     pub managesieve: ManageSieveSection,
-    /// HTTP and HTTPS for everyone.
+    /// Public HTTP and HTTPS ports.
     pub public: PublicSection,
-    /// Notifications of JMAP clients.
+    /// Push notifications for JMAP clients.
     pub push: PushSection,
     /// Load balancers that announce the client's address.
     pub proxy_protocol: ProxyProtocolSection,
@@ -111,8 +111,8 @@ impl Config {
         if names.is_empty() { vec![self.host_name()] } else { names.clone() }
     }
 
-    /// Returns the services that mail programs can use, with the names of RFC 6186 and RFC 8314 §5.1, and
-    /// their ports. These are the standard or configured public ports, because a load balancer may map them
+    /// Returns the services that mail programs can use, each with its name from RFC 6186 or RFC 8314 §5.1 and
+    /// its port. The ports are the standard or configured public ports, because a load balancer may map them
     /// to other listen ports.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
         let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
@@ -127,8 +127,8 @@ impl Config {
         open.map(|(service, port, _)| (service, port)).collect()
     }
 
-    /// Returns whether a backup of the metadata lacks the message bodies: they are in a bucket, in a folder
-    /// outside the data folder, or shared by a cluster.
+    /// Returns whether a backup of the metadata lacks the message bodies. That is the case if the bodies are
+    /// in a bucket, in a folder outside the data folder, or shared by a cluster.
     pub(super) fn has_separate_bodies(&self) -> bool {
         self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)
     }

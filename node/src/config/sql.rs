@@ -10,12 +10,12 @@ use url::Url;
 use super::ldap::{TlsSetting, names_user};
 use super::outbound_route::is_loopback;
 
-/// One checked table `[[login.sql]]`.
+/// A validated `[[login.sql]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "SqlTable")]
 pub struct SqlSection(SqlConfig);
 
-/// The table as written.
+/// The table as written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SqlTable {
@@ -58,7 +58,7 @@ impl TryFrom<SqlTable> for SqlSection {
 
     fn try_from(table: SqlTable) -> Result<Self, Self::Error> {
         let SqlTable { domains, servers, tls, authority, login, password_file, query } = table;
-        // The error does not repeat a URL, which may contain a password.
+        // The error does not quote the URL, because the URL may contain a password.
         let servers = servers.iter().map(|url| server(url)).collect::<Option<Vec<_>>>();
         let servers = servers.filter(|servers| !servers.is_empty()).ok_or(
             "servers must list postgresql://HOST/DATABASE or mysql://HOST/DATABASE, with :PORT if needed and \

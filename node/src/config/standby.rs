@@ -11,9 +11,10 @@ use super::error::InvalidSetting;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StandbySection {
-    /// Bucket or folder of this node's region, with the settings of `[bodies]`; `None`: bodies are not copied.
+    /// Bucket or folder in this node's region, configured with the same settings as `[bodies]`. If `None`,
+    /// bodies are not copied.
     pub bodies: Option<BodiesSection>,
-    /// Limit for copying; 0: none.
+    /// Rate limit for copying; 0 means no limit.
     pub octets_per_second: u64,
     /// Whether this node's region has become the primary region, so that the copy is now the body store.
     #[serde(skip)]

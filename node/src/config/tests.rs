@@ -23,7 +23,7 @@ fn assert_wrong(text: &str, line: usize, key: &str, message: &str) {
     assert!(found, "line {line}, {key}: {message} not among {errors:?}");
 }
 
-/// Returns the warnings, without the one about the host name of the test machine.
+/// Returns the warnings, except for the warning about the test machine's host name.
 fn warnings_for(text: &str) -> Vec<String> {
     validate::warnings(&Config::parse(text).expect("allowed"))
 }

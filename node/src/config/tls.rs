@@ -14,7 +14,7 @@ pub struct TlsSection {
     pub certificate: Option<PathBuf>,
     /// PEM file with the private key.
     pub key: Option<PathBuf>,
-    /// Further certificates, for clients that request a name in them.
+    /// Further certificates. Each is presented to clients that request one of its names.
     pub domain: Vec<DomainCertificate>,
 }
 
@@ -38,7 +38,7 @@ impl TlsSection {
         self.domain.iter().map(files).collect()
     }
 
-    /// Returns all paths.
+    /// Returns all paths in the section, so that relative ones can be resolved.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let domains = self.domain.iter_mut().flat_map(|pair| [&mut pair.certificate, &mut pair.key]);
         [&mut self.certificate, &mut self.key].into_iter().flatten().chain(domains)

@@ -10,9 +10,9 @@ use sterna_storage::trace::Retention;
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TraceSection {
-    /// How long steps are kept; 0 records none.
+    /// Number of days for which steps are kept. With 0, no steps are recorded.
     pub days: u64,
-    /// Maximum size of all steps. Above it, the oldest are deleted early.
+    /// Maximum total size of the stored steps. If it is exceeded, the oldest steps are deleted early.
     pub octets: u64,
 }
 
@@ -28,7 +28,7 @@ impl TraceSection {
         if self.days > 0 { Trace::new() } else { Trace::default() }
     }
 
-    /// Returns what the cleanup keeps.
+    /// Returns the retention limits that the cleanup applies to the message trace.
     pub fn retention(&self) -> Retention {
         Retention { age: Duration::from_secs(self.days * 24 * 60 * 60), octets: self.octets }
     }

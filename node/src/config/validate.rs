@@ -1,4 +1,4 @@
-//! Checks that the types of the configuration do not express: ranges of numbers and combinations of settings.
+//! Validates what the configuration's types cannot express: ranges of numbers and combinations of settings.
 
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -31,8 +31,8 @@ pub(super) fn check(config: &Config) -> Vec<InvalidSetting> {
 const IMAP_SILENCE_SECONDS: u64 = 30 * 60;
 const POP3_SILENCE_SECONDS: u64 = 10 * 60;
 
-/// Maximum number of voters. Each commit waits for a majority of them, and further voters would only tolerate
-/// more failures than operators plan for.
+/// Maximum number of voters. Each commit waits for a majority of them, and a larger group would only add
+/// tolerance for more simultaneous failures than operators plan for.
 const MOST_VOTERS: usize = 7;
 
 const KIB: u64 = 1 << 10;
@@ -184,7 +184,8 @@ fn even_voters(config: &Config) -> Option<String> {
         .then(|| format!("cluster.voters names {count} nodes: {} tolerate as many failures", count - 1))
 }
 
-/// Returns a warning if the deletion delay is so short that a backup of the last 30 days could lose bodies.
+/// Returns a warning if the deletion delay is so short that bodies could be deleted while a backup from the
+/// last 30 days still needs them.
 fn short_grace(config: &Config) -> Option<String> {
     let given = config.bodies.grace_seconds.filter(|given| *given < SEPARATE_GRACE_SECONDS)?;
     config.has_separate_bodies().then(|| {
@@ -290,7 +291,8 @@ fn standby(cluster: &ClusterSection) -> Option<InvalidSetting> {
         .then(|| ("cluster.standby", "needs cluster.region, another one than that of the voters".into()))
 }
 
-/// Checks that a frontend can join by itself at each start, and is not expected to store anything.
+/// Checks that a frontend can join automatically at each start, and that no setting requires it to store
+/// data.
 fn frontend(cluster: &ClusterSection) -> Option<InvalidSetting> {
     let ClusterSection { frontend, voters, address, standby, .. } = cluster;
     let problem = match address {

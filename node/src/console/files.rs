@@ -13,7 +13,7 @@ macro_rules! files {
     };
 }
 
-/// All files except for the first page.
+/// All files except for `index.html`.
 pub(super) const FILES: &[File] = files![
     "absence.js",
     "aliases.js",
@@ -53,11 +53,11 @@ pub(super) const FILES: &[File] = files![
     "zh.js",
 ];
 
-/// The first page.
+/// The page that the browser loads first.
 pub(super) const INDEX: &[u8] = include_bytes!("assets/index.html");
 
 impl File {
-    /// Returns its media type.
+    /// Returns the file's media type.
     pub(super) fn media_type(&self) -> &'static str {
         match self.path.rsplit_once('.').map(|(_, kind)| kind) {
             Some("js") => "text/javascript; charset=utf-8",
@@ -94,7 +94,7 @@ mod tests {
         assert_eq!(found, listed);
     }
 
-    /// Returns the texts that a script passes to `t`.
+    /// Returns the texts that a script passes to the translation function `t`.
     fn texts(script: &str) -> impl Iterator<Item = &str> {
         let calls = script.match_indices("t('");
         let calls = calls.filter(|(at, _)| !script[..*at].ends_with(|before: char| before.is_alphanumeric()));

@@ -1,4 +1,4 @@
-//! Serves the files of the console, with headers that let the browser load nothing else.
+//! Serves the files of the console, with headers that forbid the browser to load anything from elsewhere.
 
 use axum::Router;
 use axum::http::header::{

@@ -1,4 +1,5 @@
-//! A CA and a server certificate for the demo. Clients are configured to trust this CA, so none needs `-k`.
+//! A CA and a server certificate for the demo. Clients are configured to trust this CA, so no client needs an
+//! option such as curl's `-k` to skip verification.
 
 use anyhow::Context as _;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};

@@ -21,7 +21,7 @@ use super::terminal::Screen;
 pub(super) struct Endpoint {
     /// Host and port.
     pub(super) address: String,
-    /// File with the only trusted CA certificate. Without it, any certificate is accepted.
+    /// File with the only trusted CA certificate. If `None`, any certificate is accepted.
     pub(super) authority: Option<PathBuf>,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Connects to a server. Without a screen nothing is printed.
+    /// Connects to a server. If `screen` is `None`, the dialogue is not printed.
     pub(super) async fn connect(server: &Endpoint, screen: Option<Screen>) -> anyhow::Result<Self> {
         let config = match &server.authority {
             Some(authority) => trusting(authority)?,
@@ -51,7 +51,7 @@ impl Client {
         self.say_as(line, line).await
     }
 
-    /// Sends a line and prints `shown` instead, to hide passwords.
+    /// Sends `line`, but prints `shown` in its place, to hide passwords.
     pub(super) async fn say_as(&mut self, line: &str, shown: &str) -> anyhow::Result<()> {
         if let Some(screen) = self.screen {
             screen.client_says(shown)?;
@@ -72,7 +72,7 @@ impl Client {
         Ok(line)
     }
 
-    /// Reads this many octets and prints them line by line.
+    /// Reads `count` octets and prints them line by line.
     pub(super) async fn hear_octets(&mut self, count: usize) -> anyhow::Result<String> {
         let mut octets = vec![0; count];
         self.stream.read_exact(&mut octets).await?;

@@ -1,4 +1,5 @@
-//! Demo of a cluster of three: one node accepts a message and is killed, another one returns the message.
+//! Demo of a three-node cluster: one node accepts a message and is killed, then the message is read from
+//! another node.
 
 use std::time::{Duration, Instant};
 
@@ -12,14 +13,14 @@ use super::single::create_accounts;
 use super::terminal::{Screen, duration};
 use super::{certificates, instructions, mail};
 
-/// Longest wait for the other nodes after one was killed.
+/// Maximum time to wait for the remaining nodes to serve the message after a node was killed.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Interval between attempts to read the message.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of nodes. The cluster tolerates the loss of any one of them.
 const NODES: usize = 3;
 
-/// Runs the demo of a cluster. Returns when the user ends it, or on an error.
+/// Runs the demo of a cluster. Returns when the user ends the demo, or on an error.
 pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     let begin = Instant::now();
     screen.title("Sterna demo: a cluster of three nodes")?;
@@ -52,7 +53,7 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
 /// Writes the configuration of each node.
 fn stages(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
     let (people, certificates) = (People::new(), certificates::generate()?);
-    // Holds all ports until every node has its own, so that no two nodes get the same.
+    // Keeps the ports bound until all nodes have their ports, so that no two nodes get the same port.
     let mut held = Vec::new();
     let stage = |number| {
         let ports = Ports::free(&mut held)?;
@@ -75,7 +76,7 @@ fn stages(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
     (1..=NODES).map(stage).collect()
 }
 
-/// Creates the cluster on the first node. The others join it and become voters.
+/// Creates the cluster on the first node. The other nodes join the cluster and become voters.
 async fn form(stages: &[DemoServer], screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     screen.title("Creating a cluster, joining it")?;
     let say = |number, command: &str| screen.line(format_args!("  node{number}$ sterna {command}"));

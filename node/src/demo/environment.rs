@@ -37,7 +37,7 @@ pub(super) struct Ports {
     pub(super) cluster: u16,
 }
 
-/// The demo's folder. A temporary one is removed when this is dropped.
+/// The demo's folder. If the folder is temporary, it is removed when this value is dropped.
 #[derive(Debug)]
 pub(super) struct Folder {
     pub(super) path: PathBuf,
@@ -80,7 +80,7 @@ impl Folder {
         Ok(Self { path: folder.canonicalize()?, is_temporary })
     }
 
-    /// Returns what happens to the folder when the demo ends.
+    /// Returns "removed" or "kept", depending on what happens to the folder when the demo ends.
     pub(super) fn cleanup_note(&self) -> &'static str {
         if self.is_temporary { "removed" } else { "kept" }
     }
@@ -179,8 +179,8 @@ impl Person {
 }
 
 impl Ports {
-    /// Finds free ports. `held` keeps listeners on them, so that no two are the same; drop it before the
-    /// servers start.
+    /// Finds free ports. A listener on each port is added to `held`, so that no port is returned twice. Drop
+    /// `held` before the servers start.
     pub(super) fn free(held: &mut Vec<TcpListener>) -> anyhow::Result<Self> {
         let mut free = || -> anyhow::Result<u16> {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port on loopback")?;

@@ -1,11 +1,11 @@
-//! Prints commands to paste, with `--cacert`, and the settings of a mail program.
+//! Prints shell commands that the user can paste, and the settings for a mail program.
 
 use std::io;
 
 use super::environment::{DemoServer, Person};
 use super::terminal::Screen;
 
-/// Prints shell commands. None needs `-k`.
+/// Prints shell commands. They name the demo's CA certificate, so they need not skip verification with `-k`.
 pub(super) fn commands(stage: &DemoServer, screen: Screen) -> io::Result<()> {
     let authority = stage.authority();
     let authority = authority.display();

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use tokio::sync::mpsc::{Receiver, channel};
 
-/// Ctrl-C as an octet: a terminal turns it into a signal, a pipe does not.
+/// Ctrl-C as an octet. It is only read from a pipe, because a terminal turns Ctrl-C into a signal.
 const CTRL_C: u8 = 0x03;
 
 /// Key presses, read without Enter and without echo. Dropping this restores the terminal.
@@ -15,20 +15,21 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// Reads standard input. If it is not a terminal, each octet is a key.
+    /// Starts reading standard input. If standard input is not a terminal, each octet counts as a key press.
     pub(super) fn new() -> Self {
         let before = tcgetattr(io::stdin()).ok();
         if let Some(before) = &before {
             let mut single = before.clone();
             single.local_modes -= LocalModes::ICANON | LocalModes::ECHO;
-            // A terminal that does not support this still returns whole lines.
+            // The error is ignored: a terminal that does not support this mode still delivers whole lines.
             let _ = tcsetattr(io::stdin(), OptionalActions::Now, &single);
         }
         let (sender, pressed) = channel(1);
-        // A separate thread, not the runtime's: a read that waits for a key must not delay the exit.
+        // Reads on a dedicated thread outside the runtime, because a read that waits for a key must not delay
+        // the exit.
         std::thread::spawn(move || {
             let keys = io::stdin().lock().bytes().map_while(Result::ok);
-            // Ends with the input, or when the receiver is dropped.
+            // The loop ends at the end of the input, or when the receiver is dropped.
             let _ = keys.into_iter().try_for_each(|key| sender.blocking_send(key));
         });
         Self { pressed, before }

@@ -1,6 +1,7 @@
 //! `sterna demo`: starts a server on loopback, or a cluster of three, with its own certificate and two
-//! accounts, sends a message through it, and keeps it running to be tried. Reading order: `run`
-//! starts `single` or `cluster`, the other modules support them. `sterna probe` uses its mail client.
+//! accounts, sends a message through it, and keeps it running so that the user can try it. Reading order:
+//! `run` starts `single` or `cluster`; the other modules support these two. `sterna probe` uses the demo's
+//! mail client.
 
 mod certificates;
 mod client;

@@ -12,10 +12,10 @@ use s3s_fs::FileSystem;
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, JoinSet};
 
-/// The name of its only bucket.
+/// Name of the service's only bucket.
 pub(super) const NAME: &str = "mail";
 
-/// The running service. Dropping it stops it.
+/// The running service. It stops when this value is dropped.
 pub(super) struct Bucket {
     pub(super) endpoint: String,
     pub(super) access_key: String,

@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 
 use super::environment::DemoServer;
 
-/// Longest wait until a server is ready.
+/// Maximum time to wait for a server to become ready.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Interval between checks whether the server is ready.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
@@ -27,7 +27,8 @@ impl Server {
         let begin = Instant::now();
         let log = OpenOptions::new().create(true).append(true).open(stage.log())?;
         let mut command = command(stage, &["serve"])?;
-        // In its own process group: Ctrl-C goes to the demo only, which then stops the server.
+        // The server gets its own process group, so that Ctrl-C reaches only the demo, which then stops the
+        // server.
         command.process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
         let mut server = Self { child: command.spawn().context("cannot start the server")? };
         while !is_ready(stage.ports.http).await {
@@ -43,7 +44,7 @@ impl Server {
         Ok((server, begin.elapsed()))
     }
 
-    /// Sends SIGKILL: the server cannot write anything more.
+    /// Sends SIGKILL, so that the server has no chance to write anything more.
     pub(super) async fn kill(&mut self) -> anyhow::Result<()> {
         self.child.kill().await.context("cannot kill the server")
     }
@@ -57,7 +58,7 @@ impl Server {
         Ok(())
     }
 
-    /// Waits until the server exits by itself, which is an error.
+    /// Waits until the server exits by itself. Callers treat such an exit as an error.
     pub(super) async fn ended(&mut self) -> std::io::Result<std::process::ExitStatus> {
         self.child.wait().await
     }

@@ -19,7 +19,7 @@ fn show_stage(stage: &DemoServer, screen: Screen) -> io::Result<()> {
     screen.line(format_args!("  server's log  {}", stage.log().display()))
 }
 
-/// Runs the demo of a single server. Returns when the user ends it, or on an error.
+/// Runs the demo of a single server. Returns when the user ends the demo, or on an error.
 pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     let begin = Instant::now();
     let stage = &DemoServer::set(

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
-/// Standard output, with emphasis if it is a terminal.
+/// Standard output. Text is highlighted if the output is a terminal.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Screen {
     is_terminal: bool,

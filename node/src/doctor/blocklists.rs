@@ -1,4 +1,4 @@
-//! Looks up the installation's own addresses in the block lists that it uses for incoming mail.
+//! Looks up the installation's own addresses in the block lists that the installation uses for incoming mail.
 
 use std::net::IpAddr;
 

@@ -13,12 +13,12 @@ use crate::limits::DOCTOR_PARALLEL;
 /// Tags that authorities know: those of RFC 8659, of RFC 9495 and of the CA/Browser Forum.
 const KNOWN_TAGS: [&str; 6] = ["issue", "issuewild", "iodef", "issuemail", "contactemail", "contactphone"];
 
-/// What the server orders by ACME.
+/// The certificates that the server orders by ACME.
 #[derive(Clone)]
 pub(super) struct Orders {
-    /// Host names and wildcards; none without ACME.
+    /// Host names and wildcards in the certificates; empty if ACME is off.
     names: Vec<String>,
-    /// Names of the authority in CAA records; none if they are not known.
+    /// Names that identify the authority in CAA records; empty if they are not known.
     issuers: &'static [&'static str],
     /// The challenge, as in `validationmethods` (RFC 8657 §4).
     method: &'static str,
@@ -69,7 +69,8 @@ impl Orders {
         }
     }
 
-    /// Returns state, text and cure for the records of `owner` (RFC 8659 §4.2, §4.3, §4.5).
+    /// Returns the state, text and suggested fix of the finding for the CAA records of `owner`
+    /// (RFC 8659 §4.2, §4.3, §4.5).
     fn judge(&self, is_wildcard: bool, owner: &str, records: &[CaaRecord]) -> (State, String, String) {
         let fine = |state, text: &str| (state, format!("the records of {owner} {text}"), String::new());
         let problem = |text: &str, cure| {

@@ -23,24 +23,24 @@ use super::web::WebClient;
 use crate::config::Config;
 use crate::http::types::{DnsRecord, RelayTarget};
 
-/// What the checks need of the configuration.
+/// The parts of the configuration that the checks need.
 #[derive(Clone)]
 pub struct CheckSettings {
     /// Name servers.
     pub dns: DnsConfig,
-    /// The server's certificates; `None` outside the server.
+    /// The server's certificates; `None` if the checks do not run in the server process.
     pub tls: Option<ServerTls>,
     /// Port of mail hosts: 25, except in tests.
     mail_port: u16,
     host_name: DomainName,
     public_names: Vec<DomainName>,
-    /// The name that mail programs use; `None`: the first mail host.
+    /// The host name that mail programs connect to. If `None`, they connect to the first mail host.
     client_host: Option<DomainName>,
     client_ports: Vec<ClientPort>,
     is_self_signed: bool,
     orders: Orders,
     blocklists: Vec<BlocklistConfig>,
-    /// Addresses from which mail leaves, besides those of the mail hosts.
+    /// Addresses from which mail is sent, in addition to the addresses of the mail hosts.
     public_addresses: Vec<Network>,
     outbound_domain: Option<DomainName>,
     time_server: Option<SocketAddr>,
@@ -71,7 +71,7 @@ impl CheckSettings {
     }
 }
 
-/// Checks with one resolver, which caches its answers.
+/// Runs checks. All of them share one resolver, which caches its answers.
 pub struct Checker {
     resolver: Resolver,
     settings: CheckSettings,
@@ -83,7 +83,8 @@ impl Checker {
         Ok(Self { resolver: Resolver::new(&settings.dns)?, settings: settings.clone() })
     }
 
-    /// Checks the machine of the server: certificates, disk, clock, and whether and from where mail can leave.
+    /// Checks the server's machine: its certificates, disk and clock, whether it can send mail, and from
+    /// which addresses.
     pub async fn machine(&self) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let (issuers, clock, outbound, listings) = tokio::join!(
@@ -105,8 +106,8 @@ impl Checker {
         findings
     }
 
-    /// Looks at mail hosts as other mail servers and mail programs do. The first host belongs to the primary
-    /// region.
+    /// Checks mail hosts from the point of view of other mail servers and of mail programs. The first host
+    /// belongs to the primary region.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let Some(first) = hosts.first() else { return Vec::new() };

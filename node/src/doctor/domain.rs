@@ -32,7 +32,8 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
     let (mail, senders, texts, others) = tokio::join!(
         check_exchanges(resolver, domain, &hosts),
         join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
-            // The SPF record of a host name is for delivery reports, which only that host sends.
+            // The SPF record of a host name applies only to delivery reports, and only that host sends them
+            // under its name.
             let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
             check_senders(resolver, record, senders)
         })),
@@ -46,7 +47,7 @@ fn is_spf(record: &DnsRecord) -> bool {
     record.value.starts_with("v=spf1 ")
 }
 
-/// Returns what to publish.
+/// Returns the instruction to publish `record`.
 fn publish(record: &DnsRecord) -> String {
     let value = match record.kind == "TXT" {
         true => format!("\"{}\"", record.value),
@@ -226,8 +227,8 @@ fn p_tag(text: &[u8]) -> Option<String> {
     Some(value.split_ascii_whitespace().collect())
 }
 
-/// Checks a record that helps mail programs to find their settings. Only the destination is compared, so a
-/// name may have address records instead of the wanted CNAME.
+/// Checks a record that helps mail programs to find their settings. Only the destination is compared, so
+/// address records are accepted in place of the wanted CNAME.
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');

@@ -6,12 +6,12 @@ use sterna_storage::doctor::{Acceptance, StoredFinding};
 use super::finding::{ADDRESS, Finding, RECORDS, State};
 use crate::limits::DOCTOR_EQUAL_RESULTS;
 
-/// Numbers of stored findings.
+/// Counts of the stored findings, by category.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Problems that are not accepted.
+    /// Problems that the operator has not accepted.
     pub problems: u64,
-    /// Checks without a result that are not accepted.
+    /// Checks that gave no result, unless the operator has accepted that.
     pub unknown: u64,
     /// Accepted findings.
     pub accepted: u64,
@@ -62,7 +62,8 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
     merged
 }
 
-/// Returns whether the check of an accepted finding has another result now.
+/// Returns whether an acceptance is outdated: its check has a result, and that result no longer includes the
+/// accepted finding.
 pub(super) fn is_outdated(acceptance: &Acceptance, found: &[Finding]) -> bool {
     has_result(found, &acceptance.check) && found.iter().all(|one| one.id != acceptance.id)
 }

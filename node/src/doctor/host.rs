@@ -1,5 +1,5 @@
-//! Looks at a mail host as other mail servers do: its addresses, their names, and its port. Also tries to
-//! reach a mail host of another domain.
+//! Checks a mail host from the point of view of other mail servers: its addresses, their PTR records, and its
+//! SMTP port. Also tries to reach a mail host of another domain.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -29,7 +29,8 @@ pub(super) async fn check_host(
     for address in found {
         let (name, greeting) =
             tokio::join!(check_name(resolver, host, address), check_greeting(host, (address, port).into()));
-        // If no mail server sends a greeting, the TLS check is skipped: it would only repeat that problem.
+        // If no mail server sends a greeting, the TLS check is skipped, because it would only repeat that
+        // problem.
         let tls = tls.filter(|_| greeting.state != State::Problem);
         findings.extend([name, greeting]);
         if let Some(tls) = tls {
@@ -62,7 +63,8 @@ async fn check_name(resolver: &Resolver, host: &str, address: IpAddr) -> Finding
     problem(format!("its name {first} does not lead back to it: large receivers refuse your mail"))
 }
 
-/// Checks that this machine can connect to a mail host of another domain: many providers block port 25.
+/// Checks that this machine can connect to a mail host of another domain. Many hosting providers block
+/// outgoing connections to port 25.
 pub(super) async fn check_outbound(resolver: &Resolver, domain: Option<&DomainName>, port: u16) -> Finding {
     let finding = |state, text: String| Finding::new(SERVER, "outgoing mail", state, text);
     let Some(domain) = domain else {

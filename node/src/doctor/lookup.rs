@@ -1,4 +1,4 @@
-//! What the checks of domains and of hosts share.
+//! Helpers that the checks of domains and the checks of hosts share.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(super) fn unknown(domain: &str, check: &str, error: &LookupError) -> Finding
     Finding::new(domain, check, State::Unknown, format!("{error}: try again later"))
 }
 
-/// Returns the addresses of a mail host, or the finding that there are none.
+/// Returns the addresses of a mail host, or a finding if the host has no addresses.
 pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, Finding> {
     let found = addresses(resolver, host).await.map_err(|error| unknown(host, ADDRESS, &error))?;
     if found.is_empty() {
@@ -41,7 +41,8 @@ pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Resu
 pub(super) async fn addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, LookupError> {
     let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
     let mut found = [v4?, v6?].concat();
-    // Name servers rotate records, and equal results must give equal findings.
+    // Sorts the addresses, because name servers rotate records and the same addresses must give the same
+    // findings.
     found.sort_unstable();
     Ok(found)
 }

@@ -1,4 +1,4 @@
-//! Looks at the machine of the server: the certificates in use, the disk and the clock.
+//! Checks the server's machine: the certificates in use, the disk and the clock.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -14,10 +14,11 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::finding::{Finding, SERVER, State};
 
-/// A certificate is reported this long before it expires, or in the last quarter of a shorter lifetime.
+/// A certificate is reported this long before it expires. A short-lived certificate is reported only in the
+/// last quarter of its lifetime.
 const EXPIRY_NOTICE_SECONDS: i64 = 21 * 24 * 60 * 60;
 
-/// A disk is reported if less than a tenth is free, and less than this.
+/// A disk is reported if its free space is below both a tenth of its size and this value.
 const AMPLE_DISK_OCTETS: u64 = 5_000_000_000;
 
 /// Largest acceptable offset of the clock. It is small because codes of authenticator apps are valid for 30
@@ -26,7 +27,7 @@ const CLOCK_OFFSET_SECONDS: u32 = 10;
 
 const TIME_SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Seconds from 1900, where NTP begins, to 1970.
+/// Seconds from the NTP epoch (1900) to the Unix epoch (1970).
 const NTP_EPOCH_SECONDS: i64 = 2_208_988_800;
 
 /// Checks when the certificates expire.

@@ -1,11 +1,13 @@
-//! `sterna doctor`: compares the DNS records of domains with those that they need, and looks at the mail hosts as other
-//! mail servers do.
+//! `sterna doctor`: compares the DNS records of domains with the required records, and checks the mail hosts
+//! from the point of view of other mail servers.
 //!
-//! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `relay` that of a domain that relays
-//! its mail, `web` what it serves by HTTPS, `host` a mail host, `strict` and `tls_ports` its TLS, `blocklists` its
-//! addresses, `server` what the server says of itself, `machine` its certificates, disk and clock, `caa` whether it can get
-//! certificates; [`Checker`] combines them. [`Doctor`] runs all checks and stores the result, `history` compares it
-//! with earlier ones, `schedule` starts it each day.
+//! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `relay` checks a domain
+//! that relays its mail, and `web` checks the pages that a domain serves by HTTPS. `host` checks a mail host,
+//! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
+//! checks the state that the server reports, `machine` checks certificates, disk and clock, and `caa` checks
+//! whether certificates can be issued. [`Checker`] combines these checks. [`Doctor`] runs all checks and
+//! stores the result, `history` compares the result with the previous result, and `schedule` starts a run
+//! each day.
 
 mod blocklists;
 mod caa;

@@ -1,4 +1,5 @@
-//! Checks a domain that relays its mail: whether mail gets here, and from here to the server with the mailboxes.
+//! Checks a domain that relays its mail: whether its mail reaches this installation, and whether this
+//! installation reaches the server with the mailboxes.
 
 use std::net::IpAddr;
 

@@ -16,10 +16,11 @@ use crate::limits::{DOCTOR_CHECK_INTERVAL, DOCTOR_RETRY_INTERVAL};
 const HOUR_SECONDS: i64 = 60 * 60;
 const DAY_SECONDS: i64 = 24 * HOUR_SECONDS;
 
-/// A run is due after this time by the store clock, even if a wrong wall clock has dated the last one in the future.
+/// A run is due after this time by the store clock, even if a wrong wall clock has given the last run a date
+/// in the future.
 const LONGEST_GAP: Duration = Duration::from_secs(25 * 60 * 60);
 
-/// Describes the metrics.
+/// Registers the descriptions of the metrics.
 pub(crate) fn describe_metrics() {
     describe_gauge!(
         "sterna_doctor_last_run_timestamp_seconds",
@@ -64,7 +65,7 @@ impl Schedule {
     }
 }
 
-/// Publishes the metrics, and runs the checks at this hour unless it is `None`. Never returns.
+/// Publishes the metrics, and runs the checks each day at `hour`, unless `hour` is `None`. Never returns.
 pub(crate) async fn run_daily(doctor: Arc<Doctor>, installation: impl Installation, hour: Option<u8>) {
     let watching = async {
         publish(None, Tally::default());

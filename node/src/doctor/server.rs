@@ -59,7 +59,7 @@ fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
     findings
 }
 
-/// Compares the data formats that the releases of the nodes read.
+/// Compares the newest data format that each node's release can read.
 pub fn check_versions(nodes: &[Node]) -> Finding {
     let members = || nodes.iter().filter(|node| node.removed.is_none());
     let newest = members().map(|node| node.data_format).max();

@@ -19,7 +19,7 @@ use super::finding::Finding;
 use super::history::{self, Tally};
 use crate::limits::{DOCTOR_PAGE_SUBJECTS, DOCTOR_PARALLEL};
 
-/// What a run checks.
+/// The installation that a run checks.
 #[async_trait]
 pub trait Installation: Send + Sync {
     /// Checks the server and its mail hosts.
@@ -32,19 +32,20 @@ pub trait Installation: Send + Sync {
     async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding>;
 }
 
-/// Runs checks, and knows their results.
+/// Runs the checks and provides their stored results.
 pub struct Doctor {
     store: DoctorStore,
     settings: CheckSettings,
     node: Option<u64>,
     /// Locked during a run.
     lease: tokio::sync::Mutex<Lease>,
-    /// The last tally, with the revision of the store that it counts.
+    /// The cached tally, and the revision of the store at which it was computed.
     tally: parking_lot::Mutex<(Option<Bytes>, Tally)>,
 }
 
 impl Doctor {
-    /// `node` is the number of this node in its cluster. `is_alone`: no other process uses the store.
+    /// Creates the doctor. `node` is the number of this node in its cluster. `is_alone` means that no other
+    /// process uses the store.
     pub fn new(store: DoctorStore, settings: CheckSettings, node: Option<u64>, is_alone: bool) -> Arc<Self> {
         let lease = store.lease(node, is_alone).into();
         Arc::new(Self { store, settings, node, lease, tally: parking_lot::Mutex::default() })
@@ -55,7 +56,7 @@ impl Doctor {
         &self.store
     }
 
-    /// Returns a checker that has cached no answers of name servers.
+    /// Returns a new checker with an empty DNS cache.
     pub fn checker(&self) -> Result<Checker> {
         Checker::new(&self.settings).map_err(|error| Error::Unavailable(error.to_string().into()))
     }
@@ -163,7 +164,7 @@ impl Doctor {
         Ok(())
     }
 
-    /// Stores the findings about a subject, and logs those that last.
+    /// Stores the findings about a subject, and logs the findings that persist and are not accepted.
     async fn record(&self, subject: &str, found: &[Finding], accepted: &[Acceptance]) -> Result<()> {
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
         let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));
@@ -198,7 +199,7 @@ fn add_by_subject(subjects: &mut BTreeMap<String, Vec<Finding>>, found: Vec<Find
     }
 }
 
-/// Renews the lease until that fails.
+/// Keeps renewing the lease. Returns the error when a renewal fails.
 async fn keep(lease: &mut Lease) -> Error {
     loop {
         tokio::time::sleep(RENEW_INTERVAL).await;

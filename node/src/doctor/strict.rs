@@ -1,4 +1,5 @@
-//! Looks at a mail host like a sender that requires TLS: STARTTLS, the certificate and its name, and TLSA records.
+//! Checks a mail host from the point of view of a sender that requires TLS: STARTTLS, the certificate and its
+//! name, and TLSA records.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,8 +32,8 @@ pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &Stri
     findings
 }
 
-/// Compares the TLSA records for port 25 of one of the server's names with the certificate that it presents for that name.
-/// `None` if there are no such records.
+/// Compares the TLSA records for port 25 of one of the server's names with the certificate that the server
+/// presents for that name. Returns `None` if there are no such records.
 pub(super) async fn check_tlsa(
     resolver: &Resolver,
     host: &str,

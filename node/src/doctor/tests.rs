@@ -19,7 +19,7 @@ use crate::config::Config;
 
 const HOST: &str = "mx.a.example";
 
-/// Returns the findings that a test has set. Each subject but [`HOST`] is a domain.
+/// Returns the findings that a test has set. Each subject other than [`HOST`] is a domain.
 #[derive(Default)]
 struct Scripted {
     findings: Mutex<Vec<Finding>>,
@@ -87,7 +87,8 @@ async fn one_node_runs_checks_once_a_day() {
         }
         installation.runs.load(Ordering::Relaxed)
     };
-    // The run on day 4 is late, because no node asked at 02:00. The last row simulates a wrong clock.
+    // The run on day 4 is late, because no node checked at 02:00 whether a run was due. The last row
+    // simulates a wrong clock.
     for (day, minutes, expected) in [
         (0, 601, 0),
         (1, 119, 0),

@@ -1,4 +1,5 @@
-//! Connects with TLS as others do: by STARTTLS to a mail host, and to the ports for mail programs.
+//! Tests TLS connections as a client: by STARTTLS to a mail host, and by implicit TLS to the ports for mail
+//! programs.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -22,7 +23,7 @@ use crate::config::Config;
 pub(super) struct ClientPort {
     protocol: &'static str,
     port: u16,
-    /// How its greeting begins.
+    /// Expected start of the server's greeting on this port.
     greeting: &'static str,
 }
 
@@ -42,12 +43,14 @@ impl ClientPort {
 pub(super) struct TlsClient {
     sender: StrictSender,
     connector: TlsConnector,
-    /// Whether the configuration has no certificate, so that an untrusted one is expected.
+    /// Whether the configuration has no certificate, so that an untrusted, self-signed certificate is
+    /// expected.
     is_self_signed: bool,
 }
 
 impl TlsClient {
-    /// `authority`: PEM file with CA certificates that are trusted besides those of the system.
+    /// Creates the client. `authority` is a PEM file with CA certificates that are trusted in addition to the
+    /// system's CAs.
     pub(super) fn new(
         helo_name: &str,
         authority: Option<&Path>,

@@ -20,14 +20,14 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum length of a page, which is the maximum length of an MTA-STS policy (RFC 8461 §3.3).
 const PAGE_OCTETS: usize = 64 * 1024;
 
-/// A page below a name of the domain.
+/// A page that is served on a subdomain of the checked domain.
 struct Page {
-    /// First label of its host.
+    /// First label of the page's host name.
     label: &'static str,
     path: &'static str,
     /// Text that a correct response contains.
     mark: &'static str,
-    /// What happens if it cannot be fetched.
+    /// What happens if the page cannot be fetched.
     consequence: &'static str,
 }
 
@@ -59,20 +59,20 @@ pub(super) struct WebClient<'a> {
     pub(super) resolver: &'a Resolver,
     /// PEM file with CA certificates that are trusted besides those of the system.
     pub(super) authority: Option<&'a Path>,
-    /// 443, except in tests.
+    /// The HTTPS port: 443, except in tests.
     pub(super) port: u16,
 }
 
 impl WebClient<'_> {
-    /// Checks the pages for which the domain needs a CNAME among `wanted`.
+    /// Checks each page for which `wanted` contains a CNAME record.
     pub(super) async fn check_pages(&self, domain: &str, wanted: &[DnsRecord]) -> Vec<Finding> {
         let checks: Vec<_> = PAGES.iter().map(|page| self.check_page(page, domain, wanted)).collect();
         join_all(checks).await.into_iter().flatten().collect()
     }
 
     /// Checks one page. Connects only to addresses of this installation, so that the owner of a domain cannot
-    /// direct the request elsewhere. Returns `None` for a name that does not lead here, because the check of
-    /// the zone reports that.
+    /// direct the request elsewhere. Returns `None` for a name that does not resolve to this installation,
+    /// because the check of the zone reports that.
     async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
         let host = format!("{}.{domain}", page.label);
         let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;

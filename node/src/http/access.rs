@@ -17,20 +17,22 @@ use super::state::ApiState;
 pub(in crate::http) enum Access {
     /// Administrators of the server.
     Server,
-    /// Also administrators of any domain. The handler checks which objects they may see and change.
+    /// Administrators of the server or of any domain. The handler checks which objects they may see and
+    /// change.
     Admins,
-    /// Also administrators of the domain `{name}` in the path.
+    /// Administrators of the server, and administrators of the domain `{name}` in the path.
     Domain,
-    /// Also administrators of the domain of `{address}` in the path. They cannot change an account that has more
-    /// rights than they have.
+    /// Administrators of the server, and administrators of the domain of `{address}` in the path.
+    /// Administrators of the domain cannot change an account that has more rights than they have.
     Address,
-    /// As [`Self::Address`], and the account itself.
+    /// The callers of [`Self::Address`], and the account `{address}` itself.
     Account,
-    /// Also administrators of the domain of the group `{address}` in the path, and its owners.
+    /// Administrators of the server, the owners of the group `{address}` in the path, and administrators of
+    /// that group's domain.
     Group,
     /// Only the account itself and the admin token, for example because the route shows the account's mail.
     Own,
-    /// Callers without a login.
+    /// All callers, even without a login.
     Anyone,
     /// Every account. The handler checks which objects the account may see.
     Everyone,

@@ -1,4 +1,5 @@
-//! Tokens of accounts as programs send them: `sterna_`, the id of the account, `.`, and a secret.
+//! The format in which programs send an account's API token: `sterna_`, the id of the account, `.`, and a
+//! secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,7 +10,7 @@ use super::error::ApiResult;
 use super::session::{enabled_account, short_hash, sign_in};
 use super::state::ApiState;
 
-/// Lets scanners for leaked secrets recognize a token.
+/// A fixed prefix, so that secret scanners can recognize a leaked token.
 const PREFIX: &str = "sterna_";
 
 /// Returns the text of a new token, and its id.
@@ -23,7 +24,8 @@ fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
     Some((AccountId(account.parse().ok()?), short_hash(&URL_SAFE_NO_PAD.decode(secret).ok()?)))
 }
 
-/// Returns the account of a token, with the rights of the token; `None` unless it is valid.
+/// Returns the account to which a token belongs, with the token's rights. Returns `None` if the token is not
+/// valid.
 pub(super) async fn find(admin: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
     let Some((account, id)) = parse(text) else { return Ok(None) };
     let token = admin.directory.api_token(account, id).await?;

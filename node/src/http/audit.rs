@@ -1,4 +1,4 @@
-//! Logs changes through the admin API: the account or token, the change, and the client's address.
+//! Logs each change made through the admin API: the account or token, the change, and the client's address.
 
 use std::net::SocketAddr;
 
@@ -11,10 +11,10 @@ use sterna_gateway::net::Eviction;
 
 use super::caller::Caller;
 
-/// Longest name of a client in the log, in octets.
+/// Maximum length of a client's name in the log, in octets.
 const CLIENT_OCTETS: usize = 100;
 
-/// The connection of a request.
+/// The connection on which a request has arrived.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     pub(crate) peer: SocketAddr,
@@ -36,7 +36,7 @@ pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) ->
     response
 }
 
-/// Logs a request without the admin token or a login.
+/// Logs a request that was refused because it has neither the admin token nor a login.
 pub(super) fn log_refusal(request: &Request) {
     let (peer, client) = (peer(request), client_name(request.headers()));
     tracing::info!(peer, client, method = %request.method(), path = request.uri().path(), "admin request refused");
@@ -46,7 +46,7 @@ fn peer(request: &Request) -> String {
     request.extensions().get::<Client>().map(|client| client.peer.to_string()).unwrap_or_default()
 }
 
-/// Returns the client's `User-Agent`. The command line includes the name of its user there.
+/// Returns the client's `User-Agent`. The command line includes the name of its user in this header.
 pub(super) fn client_name(headers: &HeaderMap) -> String {
     let name = headers.get(header::USER_AGENT).and_then(|name| name.to_str().ok()).unwrap_or_default();
     name.chars().take(CLIENT_OCTETS).collect()

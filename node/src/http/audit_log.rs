@@ -1,4 +1,5 @@
-//! Writes the audit log: the account or token behind each change, what it was, and from where.
+//! Writes the audit log: which account or token made each change, what the change was, and where the request
+//! came from.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -10,7 +11,7 @@ use crate::limits;
 /// Actor of requests with the admin token.
 pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
 
-/// A change, or a use of a right.
+/// An entry of the audit log: a change, or a use of a right.
 #[derive(Debug, Default)]
 pub(in crate::http) struct RecordedChange {
     /// Address of the account, or [`TOKEN_ACTOR`].
@@ -19,7 +20,7 @@ pub(in crate::http) struct RecordedChange {
     pub(in crate::http) client: (String, String),
     /// Method and path of the route.
     pub(in crate::http) action: String,
-    /// What it does, in a few words.
+    /// What the route does, in a few words.
     pub(in crate::http) summary: String,
     /// Addresses and domains that are affected.
     pub(in crate::http) objects: Vec<String>,
@@ -29,7 +30,8 @@ pub(in crate::http) struct RecordedChange {
     pub(in crate::http) mail_access: bool,
 }
 
-/// Stores the record. If that fails, logs the change as an error instead.
+/// Stores the change in the audit log. If that fails, writes the change to the server's log as an error
+/// instead.
 pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
         change;

@@ -1,5 +1,5 @@
-//! Authorization of requests: by the admin token, which is in a file that only the server's own user may read, or by
-//! the session or a token of an account.
+//! Authorizes requests by the admin token, by an account's session, or by an account's API token. The admin
+//! token is in a file that only the server's own user may read.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -52,9 +52,9 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     constant_time::verify_slices_are_equal(a, b).is_ok()
 }
 
-/// Returns the HMAC of a nonce under the token, which reveals nothing of the token. The command line checks
-/// this proof before it sends the token, because any local user can listen on the server's port while the
-/// server is stopped.
+/// Returns the HMAC of a nonce with the token as the key. The HMAC reveals nothing about the token. The
+/// command line checks this proof before it sends the token, because any local user can listen on the
+/// server's port while the server is stopped.
 pub fn proof(token: &Secret<String>, nonce: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, token.expose().as_bytes());
     URL_SAFE_NO_PAD.encode(hmac::sign(&key, format!("sterna admin API {nonce}").as_bytes()))

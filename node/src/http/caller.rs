@@ -1,4 +1,4 @@
-//! The caller of a request, and what it may see and change.
+//! The caller of a request, and what that caller may see and change.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(in crate::http) enum Caller {
 pub(in crate::http) struct SignedIn {
     pub(in crate::http) account: Arc<Account>,
     pub(in crate::http) role: AdminRole,
-    /// Whether it must set up a second factor before anything else.
+    /// Whether the account must set up a second factor before it can do anything else.
     pub(in crate::http) needs_second_factor: bool,
     pub(in crate::http) proof: Proof,
 }
@@ -32,14 +32,14 @@ pub(in crate::http) struct SignedIn {
 /// How an account has identified itself.
 #[derive(Debug)]
 pub(in crate::http) enum Proof {
-    /// With its password, which has started a session.
+    /// The account has logged in with its password, and has a session.
     Password {
         session: WebSession,
         /// Every request that changes something must carry this token.
         csrf_token: String,
     },
-    /// With one of its API tokens. A token has only administrative rights, and none of the personal rights of
-    /// the account's owner.
+    /// The account has sent one of its API tokens. A token has only administrative rights, and none of the
+    /// personal rights of the account's owner.
     Token { is_read_only: bool, expires: Timestamp },
 }
 
@@ -76,7 +76,7 @@ impl Caller {
         }
     }
 
-    /// Returns the account, if one has logged in.
+    /// Returns the caller's account; `None` if the caller uses the admin token.
     pub(in crate::http) fn signed_in(&self) -> Option<&Arc<SignedIn>> {
         match self {
             Self::Token => None,
@@ -104,8 +104,8 @@ impl Caller {
         }
     }
 
-    /// Fails if an administrator of domains directs mail to other domains of this server. Targets that were there
-    /// before may stay.
+    /// Fails if an administrator of domains directs mail to a domain of this server that it does not
+    /// administer. Targets that were already set are allowed to stay.
     pub(in crate::http) async fn check_targets<'a>(
         &self,
         admin: &ApiState,

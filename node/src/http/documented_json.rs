@@ -10,7 +10,7 @@ use serde::de::{
     Visitor,
 };
 
-/// A value that was read by these rules, at every level.
+/// A value that was read by the rules of JSON Schema, including all its nested values.
 pub(super) struct DocumentedJson<T>(pub(super) T);
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for DocumentedJson<T> {

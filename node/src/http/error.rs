@@ -1,4 +1,4 @@
-//! API errors: HTTP status, kind, text, and the field that has caused them.
+//! API errors: HTTP status, kind, text, and the field that caused the error.
 
 use std::error::Error as StdError;
 
@@ -27,7 +27,7 @@ impl ApiError {
     }
 
     /// Records the field or parameter that has caused the error. Does nothing if the error already names a
-    /// field, or if the server or a precondition has caused it.
+    /// field, or if it is a server error or a failed precondition.
     pub(super) fn in_field(mut self, field: impl Into<String>) -> Self {
         if self.status.is_client_error() && self.status != StatusCode::PRECONDITION_FAILED {
             self.view.field.get_or_insert_with(|| field.into());
@@ -129,7 +129,8 @@ impl From<QueryRejection> for ApiError {
     }
 }
 
-/// Returns the path of the field at which a deserializer has failed with an error `E`; `None` for the whole input.
+/// Returns the path of the field at which a deserializer has failed with an error `E`; `None` if the error
+/// concerns the whole input.
 fn refused_field<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) -> Option<String> {
     let mut causes = std::iter::successors(Some(rejection), |&cause| cause.source());
     let cause = causes.find_map(|cause| cause.downcast_ref::<serde_path_to_error::Error<E>>())?;
@@ -150,7 +151,7 @@ impl From<PathRejection> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        // The extension is for `problem::negotiate`.
+        // `problem::negotiate` reads the error from the response's extension.
         (self.status, Extension(self.view.clone()), Json(ErrorReply { error: self.view })).into_response()
     }
 }

@@ -53,7 +53,7 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for ApiPath
     }
 }
 
-/// Returns which of the parameters of a path is not valid, if that is known.
+/// Returns the name of the invalid path parameter, if it can be determined.
 fn refused_parameter(rejection: &PathRejection, parameters: &[(&str, &str)]) -> Option<String> {
     let PathRejection::FailedToDeserializePathParams(failure) = rejection else { return None };
     let refused = match failure.kind() {

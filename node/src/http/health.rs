@@ -18,8 +18,8 @@ async fn live() -> Json<Value> {
     Json(json!({ "status": "live" }))
 }
 
-/// Returns `200` if the node accepts clients: ports are bound, commits are answered, and it is not shutting
-/// down. Otherwise `503` and the reason.
+/// Returns `200` if the node accepts clients: ports are bound, commits complete, and the node is not shutting
+/// down. Otherwise returns `503` and the reason.
 async fn ready(State(health): State<Readiness>) -> (StatusCode, Json<Value>) {
     match health.obstacle() {
         None => (StatusCode::OK, Json(json!({ "status": "ready" }))),

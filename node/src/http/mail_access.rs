@@ -8,13 +8,13 @@ use sterna_storage::types::AccountId;
 use super::caller::Caller;
 use super::error::{ApiError, ApiResult};
 
-/// Whether a request has used the right.
+/// Whether a request has used the right to access the mail of other accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct MailAccess {
     pub(super) is_used: bool,
 }
 
-/// A response, and whether its request has used the right.
+/// A response, and whether its request has used the right to access the mail of other accounts.
 pub(super) struct Marked<T>(pub(super) MailAccess, pub(super) T);
 
 impl<T: IntoResponse> IntoResponse for Marked<T> {
@@ -24,12 +24,12 @@ impl<T: IntoResponse> IntoResponse for Marked<T> {
 }
 
 impl Caller {
-    /// Returns whether the caller has the right.
+    /// Returns whether the caller has the right to access the mail of other accounts.
     pub(super) fn has_mail_access(&self) -> bool {
         self.signed_in().is_none_or(|signed_in| signed_in.role.mail_access)
     }
 
-    /// Fails unless the caller has the right.
+    /// Fails unless the caller has the right to access the mail of other accounts.
     pub(super) fn require_mail_access(&self) -> ApiResult<()> {
         match self.has_mail_access() {
             true => Ok(()),
@@ -38,8 +38,8 @@ impl Caller {
     }
 
     /// Checks whether the caller may make a change to an account. `opening` names the field of the request
-    /// that would give access to the account's mail, if there is one. The account itself does not need the
-    /// right, but its tokens do.
+    /// that would give access to the account's mail, if there is one. A user needs no special right to access
+    /// their own mail, but the account's API tokens need the right.
     pub(super) fn access_mail(&self, account: AccountId, opening: Option<&str>) -> ApiResult<MailAccess> {
         let is_own = self.session().and(self.signed_in()).is_some_and(|own| own.account.id == account);
         let Some(field) = opening.filter(|_| !is_own) else { return Ok(MailAccess { is_used: false }) };

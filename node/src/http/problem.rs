@@ -11,8 +11,9 @@ use super::types::{ErrorView, ProblemView};
 /// Media type of problem details.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
 
-/// Replaces the body of an error response if `Accept` names the media type. A wildcard is not enough: clients that send
-/// one may compare the type of the response with `application/json`.
+/// Replaces the body of an error response with problem details if `Accept` names their media type. A wildcard
+/// is not enough, because clients that send a wildcard may expect the response's type to be exactly
+/// `application/json`.
 pub(super) async fn negotiate(request: Request, next: Next) -> Response {
     let is_wanted = is_accepted(request.headers());
     let mut response = next.run(request).await;
@@ -34,7 +35,8 @@ pub(super) async fn negotiate(request: Request, next: Next) -> Response {
     response
 }
 
-/// Returns whether `Accept` names the media type, with a weight above 0 (RFC 9110 §12.5.1).
+/// Returns whether `Accept` names the media type of problem details, with a weight above 0
+/// (RFC 9110 §12.5.1).
 fn is_accepted(headers: &HeaderMap) -> bool {
     let lines = headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).any(|range| {

@@ -46,7 +46,7 @@ impl Progress {
     async fn line<T: Serialize>(&self, line: &ProgressLine<T>) {
         if let Ok(mut octets) = serde_json::to_vec(line) {
             octets.push(b'\n');
-            // The client has disconnected.
+            // An error only means that the client has disconnected.
             let _ = self.lines.send(octets.into()).await;
         }
     }

@@ -1,5 +1,5 @@
-//! Stores each change in the audit log, with the values before and after it, and each use of the admin token to read the
-//! mail of an account.
+//! Records in the audit log each change, with the values before and after the change. Also records each time
+//! that the admin token is used to read an account's mail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,8 +22,8 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
-/// Routes that show the objects to compare before and after a change. A change uses the first entry that is a
-/// prefix of its own route.
+/// Routes that are read before and after a change, to find the values that have changed. A change uses the
+/// first entry that is a prefix of its own route.
 const VIEWS: [&str; 14] = [
     "/accounts/{address}/personal-aliases",
     "/accounts/{address}/tokens",
@@ -56,14 +56,13 @@ const READS_MAIL: [&str; 3] = [
     "/accounts/{address}/deleted/{mailbox}/messages",
 ];
 
-/// Changes by which the admin token gains access to mail, in addition to the changes that their handlers
-/// mark.
+/// Routes by which the admin token gains access to mail. Handlers mark further such changes themselves.
 const OPENS_MAIL: [&str; 2] = ["POST /accounts/{address}/app-passwords", "PUT /accounts/{address}/shares"];
 
 /// Fields of requests that are never stored.
 const SECRETS: [&str; 6] = ["code", "password", "password_hash", "temporary_password", "current", "new"];
 
-/// Fields that change by themselves.
+/// Fields that change without a request, and are therefore not compared.
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
 /// The data needed to record the requests of one route.
@@ -72,7 +71,7 @@ pub(super) struct RecordedRoute {
     admin: Arc<ApiState>,
     views: Router,
     path: &'static str,
-    /// What it does, in a few words.
+    /// What the route does, in a few words.
     summary: &'static str,
 }
 
@@ -105,7 +104,8 @@ impl RecordedRoute {
         Some(named.to_owned())
     }
 
-    /// Returns the fields of the object that a request changes; nothing if it does not exist.
+    /// Returns the fields of the object that a request changes; the map is empty if the object does not
+    /// exist.
     async fn view(&self, path: &str) -> Map<String, Value> {
         let is_part = |view: &&&str| {
             self.path.strip_prefix(**view).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -198,8 +198,8 @@ fn new_objects(body: &Value, creates_domain: bool) -> Vec<String> {
     all.iter().filter_map(|one| one[field].as_str()).map(str::to_owned).collect()
 }
 
-/// Returns old and new value of each field that differs, and the other fields of the request. Secrets are
-/// left out.
+/// Returns the old and the new value of each field that has changed, and the other fields of the request.
+/// Secrets are left out.
 fn changed_values(
     before: &Map<String, Value>,
     after: &Map<String, Value>,
@@ -222,7 +222,7 @@ fn changed_values(
     values
 }
 
-/// Returns a value as text; `None` for an absent one.
+/// Returns a value as text; `None` if the value is absent.
 fn shown(value: &Value) -> Option<String> {
     match value {
         Value::Null => None,

@@ -16,7 +16,7 @@ impl<T: Serialize> IntoResponse for Created<T> {
     }
 }
 
-/// Lines of progress, and at the end the result `T` or an error.
+/// A response with lines of progress, followed by the result `T` or an error.
 pub(super) struct Lines<T> {
     response: Response,
     result: PhantomData<fn() -> T>,
@@ -34,7 +34,7 @@ impl<T> IntoResponse for Lines<T> {
     }
 }
 
-/// Messages, each after a line of JSON.
+/// A response with messages, each preceded by a line of JSON.
 pub(super) struct Messages(pub(super) Response);
 
 impl IntoResponse for Messages {

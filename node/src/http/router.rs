@@ -1,4 +1,5 @@
-//! Assembles the routes of the HTTP port, the admin API and the health checks, and those of the monitoring port.
+//! Assembles the routes of the HTTP port (the admin API and the health checks) and the routes of the
+//! monitoring port.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub(super) fn router(admin: Arc<ApiState>) -> Router {
         .merge(jmap(&admin, Entrance::Private))
 }
 
-/// Returns the routes for the public HTTPS port, where only accounts log in.
+/// Returns the routes for the public HTTPS port, which accepts logins of accounts but not the admin token.
 pub(crate) fn public_routes(admin: &Arc<ApiState>) -> Router {
     api(admin, Entrance::Public)
         .merge(console::routes())
@@ -76,7 +77,7 @@ fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
         .with_state(admin.clone())
 }
 
-/// Returns the routes of a node in a backup region while the primary region does not answer.
+/// Returns the routes that a node in a backup region serves while the primary region does not answer.
 pub(super) fn region_router(state: RegionState, token: Secret<String>, health: Readiness) -> Router {
     let token = AdminToken(token);
     let unavailable = || async {

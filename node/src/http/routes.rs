@@ -1,4 +1,4 @@
-//! The routes of the admin API, with what each requires of its callers.
+//! The routes of the admin API, each with the rights that it requires of its callers.
 
 use std::sync::Arc;
 
@@ -23,16 +23,16 @@ pub(super) struct Route<S = Arc<ApiState>> {
     pub(super) method: Method,
     /// Path below `/v1`.
     pub(super) path: &'static str,
-    /// Callers that it serves.
+    /// Callers that may use the route.
     pub(super) access: Access,
-    /// What it does, in a few words for the reference.
+    /// What the route does, in a few words, for the API reference.
     pub(super) summary: &'static str,
-    /// Describes its request and response.
+    /// Describes the route's request and response.
     pub(super) description: Description,
     pub(super) handler: MethodRouter<S>,
 }
 
-/// A row of the table.
+/// Builds a row of the route table.
 macro_rules! row {
     ($name:ident, $method:ident) => {
         fn $name<H, T, A, S>(
@@ -61,7 +61,7 @@ row!(delete, DELETE);
 /// Returns the routes that need no login.
 pub(super) fn open(entrance: Entrance) -> Vec<Route> {
     let login = post("/session", Access::Anyone, "Logs in", session::login);
-    // The command line requests this proof before it sends the token.
+    // The command line requests proof that the server knows the admin token before it sends the token.
     let proof =
         get("/proof/{nonce}", Access::Anyone, "Proves that the server knows the admin token", auth::prove);
     match entrance {
@@ -244,7 +244,7 @@ fn groups() -> [Route; 8] {
     ]
 }
 
-/// Routes for queued messages, reports of other mail systems, the message trace and the audit log.
+/// Routes for queued messages, reports from other mail systems, the message trace and the audit log.
 fn queue() -> [Route; 14] {
     use Access::{Admins, Everyone, Server};
     [

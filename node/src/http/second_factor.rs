@@ -1,4 +1,4 @@
-//! Codes of second factors, at logins and for changes.
+//! Checks second-factor codes, which are required for logins and for some changes.
 
 use sterna_gateway::login::totp;
 use sterna_storage::directory::{Account, CodeResult};

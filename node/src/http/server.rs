@@ -27,7 +27,7 @@ pub fn handler(
     serve_routes(router(admin), drain)
 }
 
-/// The API of a port that opens before the stores do. Clones share its routes.
+/// The API on a port that is opened before the stores are open. Clones of this value share the same routes.
 #[derive(Clone)]
 pub struct EarlyApi {
     routes: Arc<Mutex<Router>>,
@@ -44,7 +44,7 @@ impl EarlyApi {
         *self.routes.lock() = router(admin);
     }
 
-    /// Returns the function that serves the connections of its listeners.
+    /// Returns the function that serves the connections of this API's listeners.
     pub fn handler(
         &self,
         drain: Drain,

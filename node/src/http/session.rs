@@ -48,8 +48,8 @@ impl SessionSecret {
             .encode(blake3::derive_key("sterna admin API, token against forged requests", &self.secret))
     }
 
-    /// Returns the header that stores the secret in the browser. Scripts cannot read it, and the browser sends it
-    /// only with requests of the console itself.
+    /// Returns the header that stores the secret in the browser. Scripts cannot read the cookie, and the
+    /// browser sends the cookie only with requests that the console itself makes.
     pub(in crate::http) fn cookie(&self, is_secure: bool) -> HeaderValue {
         let value = format!("{}.{}", self.account.0, URL_SAFE_NO_PAD.encode(self.secret));
         cookie(&value, limits::WEB_SESSION_LIFETIME.as_secs(), is_secure)
@@ -119,7 +119,7 @@ pub(in crate::http) fn is_valid(session: &WebSession, account: &Account) -> bool
     session.expires > Timestamp::now() && session.password_mark == password_mark(account)
 }
 
-/// Returns the account of a session or token, if it may log in.
+/// Returns the account of a session or token, if the account may log in.
 pub(super) async fn enabled_account(admin: &ApiState, id: AccountId) -> ApiResult<Option<Arc<Account>>> {
     Ok(admin.directory.account_of_enabled_domain(id).await?.found.filter(|account| account.may_log_in()))
 }
@@ -133,8 +133,8 @@ pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proo
     Ok(SignedIn { account, role, needs_second_factor, proof })
 }
 
-/// Returns a hash of the account's password hash. Sessions store it, so that a password change ends all of
-/// them.
+/// Returns a hash of the account's password hash. Each session stores this value, so that a password change
+/// ends all sessions.
 pub(in crate::http) fn password_mark(account: &Account) -> [u8; 16] {
     short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
 }

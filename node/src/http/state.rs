@@ -41,9 +41,9 @@ pub struct ApiState {
     pub queue: Queue,
     /// What has happened to each message.
     pub trace: TraceStore,
-    /// Reports of other mail systems.
+    /// Reports received from other mail systems.
     pub reports: ReportStore,
-    /// What administrators and users have changed; `None` if that is not recorded.
+    /// The audit log of changes by administrators and users; `None` if the audit log is off.
     pub audit: Option<TraceStore>,
     /// Records what administrators do with queued messages.
     pub recorder: Trace,
@@ -67,7 +67,7 @@ pub struct ApiState {
     pub host_name: DomainName,
     /// Names for MX and SRV records, at least one.
     pub public_names: Vec<DomainName>,
-    /// Addresses for SPF records, besides those in the MX records.
+    /// Addresses for SPF records, in addition to the addresses of the hosts in the MX records.
     pub public_addresses: Vec<Network>,
     /// Further DNS records for the server's own names.
     pub host_records: HostRecords,
@@ -81,9 +81,9 @@ pub struct ApiState {
     pub client_setup: ClientSetup,
     /// Host name of the server for calendars and contacts, for SRV records.
     pub calendar_host: Option<DomainName>,
-    /// Checks what other servers see of this one.
+    /// Runs the checks of `sterna doctor`.
     pub doctor: Arc<Doctor>,
-    /// Networks from which accounts may log in without TLS, besides this machine.
+    /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.
     pub trusted_networks: Vec<Network>,
     /// Shortest password that may be set, in characters.
     pub password_characters: usize,
@@ -92,7 +92,8 @@ pub struct ApiState {
 }
 
 impl ApiState {
-    /// Returns the names of the installation's mail servers. `Invalid` if no node of the primary region states one.
+    /// Returns the names of the installation's mail servers. Fails with `Invalid` if no node of the primary
+    /// region has announced a name.
     pub(in crate::http) async fn mail_hosts(&self) -> Result<MailHosts> {
         let source =
             MailHostSource { public_names: self.public_names.clone(), cluster: self.cluster.clone() };
@@ -136,5 +137,5 @@ impl FromRef<Arc<ApiState>> for RegionState {
     }
 }
 
-/// The state, as a handler receives it.
+/// The shared state in the form of a handler's argument.
 pub(in crate::http) type Context = State<Arc<ApiState>>;

@@ -1,5 +1,5 @@
-//! Lets a handler continue a connection with another protocol. That protocol runs in the connection's task,
-//! so the listener's limits and shutdown still apply to it.
+//! Lets a handler switch a connection from HTTP to another protocol. That protocol runs in the connection's
+//! task, so the listener's limits and shutdown still apply to the connection.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Fails the connection of a client that reads nothing of what is sent to it.
+//! Fails a connection if the client stops reading the response.
 
 use std::future::Future as _;
 use std::io;

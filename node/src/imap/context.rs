@@ -23,7 +23,7 @@ pub struct ImapContext {
     pub directory: Directory,
     /// Verifies logins.
     pub authenticator: Authenticator,
-    /// TLS for STARTTLS. Without it, only trusted networks can log in on a plain port.
+    /// TLS for STARTTLS. If `None`, only trusted networks can log in on a plain port.
     pub tls: Option<ServerTls>,
     /// Memory budget of all sessions of the node.
     pub budget: MemoryBudget,
@@ -31,7 +31,7 @@ pub struct ImapContext {
     pub drain: Drain,
     /// IMAP settings.
     pub config: ImapConfig,
-    /// Is notified of messages that users move to and from Junk; `None` unless spam filters learn from these
+    /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
     /// moves.
     pub teacher: Option<Teacher>,
     /// Which messages were not reported to any IMAP4rev1 session yet.

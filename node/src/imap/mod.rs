@@ -1,8 +1,8 @@
 //! IMAP4rev2 and IMAP4rev1 (RFC 9051, RFC 3501) with the extensions listed in `session::capability`.
 //!
 //! In reading order: `codec` (octets to commands and back), `session` (which commands are allowed, what the
-//! client knows), `columns` (what searches and sorts compare), `cmd` (what each command does), `driver` (the
-//! socket), `response` (results of commands).
+//! client knows), `columns` (the values that searches and sorts compare), `cmd` (what each command does),
+//! `driver` (the socket), `response` (results of commands).
 
 pub(crate) mod cmd;
 pub mod codec;

@@ -31,7 +31,7 @@ pub enum Condition {
 }
 
 impl StatusResponse {
-    /// Refuses a command for which the memory budget has no room.
+    /// Returns the response to a command that is refused because the memory budget is exhausted.
     pub fn short_of_memory() -> Self {
         StatusResponse::no("UNAVAILABLE", "The server is short of memory; try again later")
     }

@@ -1,7 +1,8 @@
 //! Opens one mailbox when the node starts.
 //!
-//! The system loads the program's code from the disk at its first use. Without this module, the first SELECT after a
-//! start spends most of its time on some twenty such page faults.
+//! The operating system loads each page of the program's code from the disk when the page is first used.
+//! Without this module, the first SELECT after a start spends most of its time on about twenty such page
+//! faults.
 
 use std::sync::Arc;
 

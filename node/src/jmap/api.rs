@@ -22,7 +22,7 @@ pub(super) struct RequestError {
     /// The error type, without the URN prefix that all types share.
     pub(super) kind: &'static str,
     pub(super) detail: String,
-    /// The exceeded limit.
+    /// Name of the limit that was exceeded.
     pub(super) limit: Option<&'static str>,
 }
 
@@ -31,12 +31,12 @@ impl RequestError {
         Self { kind, detail: detail.into(), limit: None }
     }
 
-    /// The request exceeds a limit that the session object names.
+    /// Returns the error for a request that exceeds one of the limits in the session object.
     pub(super) fn limit(name: &'static str) -> Self {
         Self { limit: Some(name), ..Self::new("limit", format!("the request exceeds {name}")) }
     }
 
-    /// Returns its problem details (RFC 7807).
+    /// Returns the error as problem details (RFC 7807).
     pub(super) fn into_value(self) -> Value {
         let kind = format!("urn:ietf:params:jmap:error:{}", self.kind);
         let mut problem = json!({"type": kind, "status": 400, "detail": self.detail});
@@ -95,7 +95,8 @@ pub(super) async fn answer(
         let called = async {
             let arguments = Value::Object(resolve(arguments, &responses)?);
             let found = Box::pin(dispatch::call(&mut request, &name, arguments)).await?;
-            // Only lists of identifiers are counted here. Emails were counted when they were read.
+            // Only the memory for lists of identifiers is counted here. The memory for Emails was counted
+            // when they were read.
             request.memory.add(found.iter().map(|(_, response)| list_octets(response)).sum()).await?;
             Ok::<_, MethodError>(found)
         };

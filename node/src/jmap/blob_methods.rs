@@ -1,6 +1,6 @@
-//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that they read from stored files count towards the
-//! request's limit for responses, so a short request cannot cause much work. Data in the request does not count: the size
-//! of the request limits it.
+//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that these methods read from stored
+//! files count towards the request's response size limit, so a short request cannot cause much work. Data
+//! that the request itself contains is not counted, because the request size limit already applies to it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -77,7 +77,8 @@ pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
 /// Sorts the objects so that each one comes after the objects that it refers to (RFC 8620 §5.3).
 fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
     let mut sorted = Vec::with_capacity(left.len());
-    // A depth-first search. An entry with a value is an object that waits until its sources are sorted.
+    // A depth-first search. A stack entry with a value is an object that is output once the objects that it
+    // refers to have been output.
     let mut stack: Vec<(String, Option<Value>)> =
         left.keys().rev().map(|name| (name.clone(), None)).collect();
     while let Some((name, visited)) = stack.pop() {
@@ -139,12 +140,12 @@ struct Selected {
     /// Length of the whole file.
     size: u64,
     octets: Bytes,
-    /// Whether the range reaches beyond the end.
+    /// Whether the range reaches beyond the end of the file.
     is_truncated: bool,
 }
 
-/// Reads a range of a file, given as offset and length; `None` if the file does not exist. Only an encoded part of a message
-/// is read as a whole.
+/// Reads a range of a file, given as offset and length; `None` if the file does not exist. The whole file is
+/// read only if it is a transfer-encoded part of a message.
 async fn load(
     request: &Request<'_>,
     id: &str,
@@ -153,7 +154,7 @@ async fn load(
 ) -> MethodResult<Option<Selected>> {
     let blobs = request.blobs();
     let Some(id) = blobs.id(id) else { return Ok(None) };
-    // Fails before the file is read if the limit is reached.
+    // If the response size limit is already reached, this call fails before the file is read.
     request.memory.add(0).await?;
     let Some(mut blob) = Box::pin(blobs.open(&id)).await? else { return Ok(None) };
     let select = |size: u64| {

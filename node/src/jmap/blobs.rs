@@ -1,4 +1,5 @@
-//! Files by their identifiers (RFC 8620 §6): messages, parts of them, and uploads.
+//! Finds files (blobs) by their identifiers (RFC 8620 §6). A file is a message, a part of a message, or an
+//! upload.
 //!
 //! | file | identifier |
 //! | --- | --- |
@@ -37,7 +38,7 @@ pub(super) struct BlobId {
     parts: Vec<usize>,
 }
 
-/// The message or upload that is the file, or contains it.
+/// The message or upload that either is the file itself or contains the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlobSource {
     Message(EmailId),
@@ -53,7 +54,7 @@ impl BlobId {
         Self { source: BlobSource::Upload(mailbox, uid), parts: Vec::new() }
     }
 
-    /// Returns whether it is a whole message or upload.
+    /// Returns whether the identifier names a whole message or upload, as opposed to a part.
     pub(super) fn is_whole(&self) -> bool {
         self.parts.is_empty()
     }
@@ -100,11 +101,11 @@ pub(super) enum Blob {
 pub(super) struct BlobReader<'c> {
     pub(super) context: &'c ImapContext,
     pub(super) account: AccountId,
-    /// Identifiers of what the request has created, by creation id.
+    /// Identifiers of the objects that the request has created, by creation id.
     pub(super) created: &'c HashMap<String, String>,
 }
 
-/// Stores what was written as an upload of the account.
+/// Stores a written body as an upload of the account.
 pub(super) async fn store_upload(
     store: &MailStore,
     account: AccountId,
@@ -164,7 +165,7 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
-    /// Finds the stored message that is the file, or contains it.
+    /// Finds the stored message that either is the file itself or contains the file.
     pub(super) async fn record(&self, id: &BlobId) -> Result<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
@@ -204,7 +205,7 @@ fn content(part: &Part<'_>, message: &[u8]) -> Vec<u8> {
 }
 
 impl Blob {
-    /// Returns the exact length, if it is known before everything is decoded.
+    /// Returns the exact length of the file, if that is known without decoding the whole file.
     pub(super) fn octets(&self) -> Option<u64> {
         match self {
             Self::Stored { range, decoder, .. } => decoder.is_identity().then(|| range.end - range.start),

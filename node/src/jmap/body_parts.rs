@@ -50,7 +50,7 @@ impl BodyLists {
                 let subtype = lower(&part.media_subtype);
                 let in_alternative = in_alternative || subtype == "alternative";
                 let around = Surroundings { subtype: &subtype, in_alternative, to_text, to_html };
-                // The depth is limited by the parser.
+                // The message parser limits the depth of this recursion.
                 self.add(structure, structure.children(index).collect::<Vec<_>>().into_iter(), around);
                 continue;
             }
@@ -94,7 +94,8 @@ impl BodyLists {
     }
 }
 
-/// Returns whether a client should offer something to download. Images that the text shows do not count.
+/// Returns whether a message has an attachment that a client should offer for download. Inline images do not
+/// count.
 pub(super) fn has_attachment(structure: &Structure<'_>) -> bool {
     body_lists(structure).attachments.into_iter().any(|index| {
         let part = &structure.parts()[index];
@@ -124,8 +125,8 @@ fn named(parameters: &[Parameter<'_>], name: &str) -> Option<String> {
     extended.or_else(plain).filter(|name| !name.is_empty())
 }
 
-/// Returns the size of a part's content. For base64 it is computed from the encoded length, so it may be two
-/// octets too large. For quoted-printable it is the encoded size.
+/// Returns the size of a part's content. For base64, the size is computed from the encoded length, and may be
+/// two octets too large. For quoted-printable, the encoded size is returned.
 fn content_octets(part: &Part<'_>) -> u64 {
     match part.encoding {
         Encoding::Base64 => part.octets().saturating_sub(2 * part.lines) / 4 * 3,
@@ -207,7 +208,7 @@ impl PartWriter<'_> {
                 "language" => part.language.iter().map(|tag| header_forms::text(tag)).collect(),
                 "location" => part.location.as_deref().map(header_forms::text).into(),
                 "headers" => header_forms::all(self.header(index)),
-                // Written below.
+                // The subparts are written below.
                 _ => continue,
             };
             out.insert(name.clone(), value);
@@ -227,7 +228,7 @@ impl PartWriter<'_> {
     }
 }
 
-/// Returns the charset of a text part. Without one it is US-ASCII (RFC 8621 §4.1.4).
+/// Returns the charset of a text part. The default is US-ASCII (RFC 8621 §4.1.4).
 fn charset(part: &Part<'_>) -> Option<String> {
     let given = part.parameter("charset").map(|charset| String::from_utf8_lossy(charset).into_owned());
     given.or_else(|| (part.kind == Kind::Text).then(|| "us-ascii".to_owned()))

@@ -16,7 +16,7 @@ use crate::web_push::PushClient;
 
 /// State shared by all requests.
 pub struct JmapContext {
-    /// The state of IMAP, which gives access to mailboxes and messages.
+    /// The shared state of the IMAP service, which gives access to mailboxes and messages.
     pub(super) mail: Arc<ImapContext>,
     /// Sends messages.
     pub(super) submission: Arc<Submission>,
@@ -26,7 +26,7 @@ pub struct JmapContext {
     pub(super) recipients: usize,
     /// Lists of the messages of mailboxes.
     pub(super) lists: MessageLists,
-    /// Verifies push subscriptions; `None` if they are off.
+    /// Verifies push subscriptions; `None` if push is turned off.
     pub(super) push: Option<PushClient>,
     requests: AccountPermits,
     uploads: AccountPermits,
@@ -34,7 +34,7 @@ pub struct JmapContext {
 }
 
 impl JmapContext {
-    /// Creates the state on top of the state of IMAP and submission.
+    /// Creates the JMAP state from the IMAP state and the submission service.
     pub fn new(
         mail: Arc<ImapContext>,
         submission: Arc<Submission>,
@@ -64,7 +64,8 @@ impl JmapContext {
         self.uploads.acquire(account).await
     }
 
-    /// Returns the permit for another WebSocket of the account; `None` if it has too many.
+    /// Returns the permit for another WebSocket of the account; `None` if the account already has the maximum
+    /// number.
     pub(super) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
         self.sockets.of(account).try_acquire_owned().ok()
     }
@@ -75,7 +76,7 @@ impl JmapContext {
     }
 }
 
-/// Limits what an account does at the same time.
+/// Limits the number of concurrent operations of each account.
 struct AccountPermits {
     accounts: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
     each: usize,

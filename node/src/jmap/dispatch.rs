@@ -35,7 +35,7 @@ pub(super) async fn call(
         "Email/set" => Box::pin(email_set::set(request, arguments)).await?,
         "Email/import" => Box::pin(email_import::import(request, arguments)).await?,
         "Email/parse" => Box::pin(email_get::parse(request, arguments)).await?,
-        // There is only one account that a client could copy from.
+        // A client has access to only one account, so there is no other account to copy from.
         "Email/copy" | "Blob/copy" => return Err(MethodError::new("fromAccountNotFound")),
         "Blob/upload" => Box::pin(blob_methods::upload(request, arguments)).await?,
         "Blob/get" => Box::pin(blob_methods::get(request, arguments)).await?,

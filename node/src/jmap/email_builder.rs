@@ -17,7 +17,7 @@ use super::dates;
 use super::error::SetError;
 use super::header_forms::{Form, HeaderProperty};
 
-/// Properties that stand for a header field, in the order in which they are written.
+/// Properties that each correspond to a header field, in the order in which the fields are written.
 const FIELDS: [(&str, &str, Form); 11] = [
     ("sentAt", "Date", Form::Date),
     ("from", "From", Form::Addresses),
@@ -215,7 +215,7 @@ impl<'c> EmailBuilder<'c> {
             built = built.header("Content-Language", Raw::new(clean(&tags.join(", "))));
         }
         if is_message {
-            // Other encodings are not allowed (RFC 2046 §5.2.1).
+            // Base64 and quoted-printable are not allowed for an attached message (RFC 2046 §5.2.1).
             built = built.transfer_encoding("8bit");
         }
         for (field, value) in header_fields(part, true)? {
@@ -254,7 +254,7 @@ fn too_large(max_octets: u64) -> SetError {
     SetError::new("tooLarge", "the message is too large").with("maxSize", max_octets)
 }
 
-/// Removes control characters, which could begin another header field.
+/// Removes control characters, because they could be used to inject another header field.
 fn clean(text: &str) -> String {
     text.chars().filter(|character| !character.is_control()).collect()
 }
@@ -336,7 +336,7 @@ fn addresses(value: &Value) -> Option<Vec<Address<'static>>> {
     value.as_array()?.iter().map(address).collect()
 }
 
-/// Converts a valid `Date` to the form of header fields, with its zone.
+/// Converts a valid JMAP `Date` to the date format of RFC 5322, keeping its time zone.
 fn rfc5322(text: &str) -> Option<String> {
     let time = dates::parse(text)?;
     let zone = match text.get(text.len().checked_sub(6)?..) {

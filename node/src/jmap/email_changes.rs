@@ -46,7 +46,7 @@ struct ChangedMessage {
 }
 
 /// Returns the Email of a changed message; `None` if the message was added and purged without the client ever
-/// knowing it.
+/// having seen it.
 async fn identify(
     store: &MailStore,
     account: AccountId,
@@ -70,7 +70,7 @@ fn cannot() -> MethodError {
 }
 
 impl EmailChanges {
-    /// Returns what has changed since a state, at most `most` changes. The result may include Emails that are
+    /// Returns up to `most` changes since the state `since`. The result may include Emails that are
     /// unchanged, or that only the client itself has changed.
     pub(super) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
         let since = EmailState::decode(since).ok_or_else(cannot)?;
@@ -78,7 +78,8 @@ impl EmailChanges {
         let is_there = |known: &KnownMailbox| {
             folders.list.iter().any(|folder| folder.mailbox.uid_validity == known.uid_validity)
         };
-        // What a deleted mailbox contained is no longer known.
+        // Changes cannot be computed if a mailbox was deleted, because its former contents are no longer
+        // known.
         if !since.mailboxes.iter().all(is_there) {
             return Err(cannot());
         }
@@ -168,8 +169,8 @@ impl EmailChanges {
                 }
             }
             match last.filter(|_| self.has_more) {
-                // The next call reports the rest of this mailbox. It starts again at the last commit, which
-                // may have been reported only in part.
+                // The next call reports the rest of this mailbox. That call starts again at the last commit,
+                // which may have been reported only in part.
                 Some((modseq, uid)) => {
                     let old = KnownMailbox { modseq: modseq - 1, ..old };
                     self.state.mailboxes.push(old);

@@ -151,15 +151,15 @@ impl Filter {
         &self.texts
     }
 
-    /// Returns the mailbox to which the filter restricts the results; `None` if there is none, or if a
-    /// condition depends on other mailboxes.
+    /// Returns the mailbox to which the filter restricts the results; `None` if there is no such mailbox, or
+    /// if a condition depends on other mailboxes.
     pub(super) fn only_mailbox(&self) -> Option<MailboxId> {
         let is_local = |condition: &Condition| {
             !condition.any(&|one| {
                 matches!(one, Condition::InThread(..) | Condition::InOther(_) | Condition::InMailbox(_))
             })
         };
-        // A filter compiles to an `All` of its properties, and that may be nested in another `All`.
+        // A filter compiles to an `All` of its properties, and that `All` may be nested in another `All`.
         let mut all = vec![&self.condition];
         let mut mailbox = None;
         while let Some(condition) = all.pop() {
@@ -223,7 +223,7 @@ async fn search(
     wanted: &[usize],
     (scope, text): (&TextScope, &str),
 ) -> MethodResult<HashSet<usize>> {
-    // All copies of an Email have the same text.
+    // All copies of an Email have the same text, so only one copy is searched.
     let mut by_mailbox: HashMap<usize, UidSet> = HashMap::new();
     for position in wanted {
         let (mailbox, uid) = rows.list[*position].copy;
@@ -252,7 +252,7 @@ struct KnownData<'r> {
 }
 
 impl Condition {
-    /// Returns whether the Email matches; `None` if texts must be searched to decide it.
+    /// Returns whether the Email matches; `None` if that cannot be decided without searching for texts.
     fn matches(&self, position: usize, row: &Row, data: &KnownData<'_>) -> Option<bool> {
         let id = |at: usize| data.rows.mailboxes[at].0;
         let mut unknown = false;

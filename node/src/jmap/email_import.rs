@@ -95,7 +95,7 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
     let stored = is_upload.then_some(BodyRef { id: record.body, size: record.size_octets });
     if stored.is_some() {
         let email = EmailId::new(&MessageMetadata { internal_date: received, ..record }, b"");
-        // The same file with the same date would be the same Email.
+        // Importing the same file with the same date again would produce the same Email id.
         if request.finder().find(&[email]).await?.pop().flatten().is_some() {
             let error = SetError::new("alreadyExists", "the file was imported before");
             return Err(error.with("existingId", email.to_string()));
@@ -112,7 +112,7 @@ fn last_received(message: &[u8]) -> Option<Timestamp> {
     date::timestamp(&text[text.iter().rposition(|octet| *octet == b';')? + 1..])
 }
 
-/// Removes NUL octets and ends lines in CR LF, as APPEND does. Returns whether anything has changed.
+/// Removes NUL octets and replaces bare LF by CR LF, as APPEND does. Returns whether anything has changed.
 fn repaired(message: Bytes) -> (Bytes, bool) {
     let missing = bare_line_feeds(&message);
     if missing == 0 && !message.contains(&0) {

@@ -17,10 +17,10 @@ use super::error::{MethodError, MethodResult};
 use super::header_forms::{self, HeaderProperty};
 use crate::limits;
 
-/// Properties that belong to the Email in the account, not to the message.
+/// Properties that describe the Email's place in the account, as opposed to the content of the message.
 const METADATA: [&str; 7] = ["id", "blobId", "threadId", "mailboxIds", "keywords", "size", "receivedAt"];
 
-/// Properties that the message determines.
+/// Properties that are derived from the content of the message.
 const CONTENT: [&str; 19] = [
     "messageId",
     "inReplyTo",
@@ -136,12 +136,13 @@ pub(super) enum MessageOctets<'m> {
     Stored(&'m MessageReader, u64),
     /// A message in memory.
     Loaded(&'m [u8]),
-    /// Not needed.
+    /// The octets are not needed for the requested properties.
     None,
 }
 
 impl MessageOctets<'_> {
-    /// Reads a range of the message as it was parsed.
+    /// Reads a range of the message. The range uses the parser's offsets, which do not count the local
+    /// header.
     async fn read(&self, range: &Range<u64>, max_octets: u64) -> Result<Bytes> {
         let end = range.end.min(range.start + max_octets);
         match self {
@@ -240,8 +241,8 @@ impl MessageView<'_> {
         Ok(())
     }
 
-    /// Returns the identifiers of References. If References is missing, the summary has the identifiers of
-    /// In-Reply-To instead, which are also what a reply needs (RFC 5322 §3.6.4).
+    /// Returns the identifiers of References. If References is missing, the summary contains the identifiers
+    /// of In-Reply-To instead. A reply needs the same fallback (RFC 5322 §3.6.4).
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();

@@ -1,8 +1,8 @@
 //! `Email/query` and `Email/queryChanges` (RFC 8621 §4.4, §4.5).
 //!
 //! A query works on rows in memory ([`super::email_rows`]). These are the rows of one mailbox if the filter
-//! names it, otherwise those of the whole account. Texts are searched only in the messages that no other
-//! condition decides.
+//! names that mailbox, otherwise the rows of the whole account. A message is searched for text only if the
+//! other conditions do not decide whether it matches.
 
 use std::collections::HashSet;
 

@@ -22,16 +22,16 @@ pub(super) struct Row {
     pub(super) received_ms: i64,
     pub(super) sent_s: i64,
     pub(super) size_octets: u64,
-    /// Flags that any copy has.
+    /// The union of the flags of all copies.
     pub(super) flags: Arc<Flags>,
-    /// One of its copies: position of the mailbox in [`EmailRows::mailboxes`], and UID.
+    /// One copy of the Email: the position of its mailbox in [`EmailRows::mailboxes`], and its UID.
     pub(super) copy: (usize, Uid),
-    /// Its other copies.
+    /// The other copies of the Email.
     pub(super) more_copies: Vec<(usize, Uid)>,
 }
 
 impl Row {
-    /// Returns the positions of the mailboxes that contain it.
+    /// Returns the positions of the mailboxes that contain the Email.
     pub(super) fn mailboxes(&self) -> impl Iterator<Item = usize> + '_ {
         std::iter::once(self.copy.0).chain(self.more_copies.iter().map(|(mailbox, _)| *mailbox))
     }
@@ -44,7 +44,7 @@ pub(super) struct EmailRows {
     _held: Reservation,
 }
 
-/// Memory of a row with its entry in the table by identifier.
+/// Memory for one row, including its entry in the table that maps identifiers to rows.
 const ROW_OCTETS: usize = size_of::<Row>() + 48;
 
 impl EmailRows {

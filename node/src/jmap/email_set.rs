@@ -1,6 +1,7 @@
 //! `Email/set` (RFC 8621 §4.6): drafts, keywords, moves between mailboxes, deletion.
 //!
-//! Changes of many Emails are grouped, so that marking a thousand as read takes one commit for each mailbox.
+//! Changes of many Emails are grouped, so that marking a thousand Emails as read takes one commit for each
+//! mailbox.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -94,7 +95,7 @@ fn patched(
         Target { flags: email.flags(), mailboxes: email.copies.iter().map(|copy| copy.mailbox).collect() };
     for (path, value) in patch {
         let invalid_patch = || SetError::new("invalidPatch", format!("{path} cannot be patched so"));
-        // Tokens of a JSON pointer.
+        // The path is a JSON pointer, and is split into its tokens.
         let (property, key) = path.split_once('/').unwrap_or((&path, ""));
         let key = key.replace("~1", "/").replace("~0", "~");
         match (property, key.as_str()) {
@@ -147,7 +148,7 @@ impl Group {
 /// Changes to be made, grouped by what they have in common.
 #[derive(Default)]
 struct Changes {
-    /// Flag changes, keyed by the mailbox, whether the flags are added or removed, and the flags.
+    /// Flag changes. The key consists of the mailbox, whether the flags are added or removed, and the flags.
     flags: BTreeMap<(MailboxId, bool, Flags), Group>,
     /// Copies to make, keyed by source and target mailbox.
     copies: BTreeMap<(MailboxId, MailboxId), Group>,

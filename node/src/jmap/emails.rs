@@ -1,8 +1,9 @@
 //! Finds the messages that form an Email. In JMAP a message is one Email, however many mailboxes contain it.
-//! In the store, each mailbox has a copy with flags of its own. The copies share a body, and the references
-//! to that body lead to all copies.
+//! In the store, each mailbox has a copy with flags of its own. The copies share a body, so all copies can be
+//! found through the references to that body.
 //!
-//! A keyword belongs to an Email if any copy has it. Copies with `\Deleted` do not exist for JMAP (RFC 8621 §4.1.1).
+//! An Email has a keyword if any of its copies has that keyword. Copies with `\Deleted` are invisible to JMAP
+//! (RFC 8621 §4.1.1).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ pub(super) struct Email {
 }
 
 impl Email {
-    /// Returns the flags that any copy has.
+    /// Returns the union of the flags of all copies.
     pub(super) fn flags(&self) -> Flags {
         let mut all = Flags::default();
         for copy in &self.copies {
@@ -44,7 +45,8 @@ impl Email {
     }
 }
 
-/// Finds Emails of an account. Keeps the snapshot of each mailbox, so that one call sees one state.
+/// Finds Emails of an account. Keeps the snapshot of each mailbox, so that a method call sees a consistent
+/// state.
 pub(super) struct EmailFinder<'s> {
     store: &'s MailStore,
     account: AccountId,
@@ -70,7 +72,7 @@ impl<'s> EmailFinder<'s> {
         Ok(snapshot)
     }
 
-    /// Returns the Emails in the order of the identifiers; `None` for those that do not exist.
+    /// Returns the Emails in the order of the identifiers; `None` for each Email that does not exist.
     pub(super) async fn find(&mut self, ids: &[EmailId]) -> Result<Vec<Option<Email>>> {
         let (store, account) = (self.store, self.account);
         let places: Vec<_> = ids.iter().map(|id| store.copies(account, id.body())).collect();
@@ -110,7 +112,7 @@ async fn read(
         };
         let (record, local_header) = match read.await {
             Ok(read) => read,
-            // Purged since the snapshot.
+            // The message was purged after the snapshot was taken.
             Err(Error::NotFound(_)) => continue,
             Err(error) => return Err(error),
         };

@@ -79,7 +79,7 @@ impl SetError {
         ]))
     }
 
-    /// The object has properties that are not valid.
+    /// Returns the error for an object with invalid properties.
     pub(super) fn invalid<P: Into<Value>>(
         properties: impl IntoIterator<Item = P>,
         description: impl Into<String>,

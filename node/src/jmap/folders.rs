@@ -13,9 +13,9 @@ pub(super) struct Folder {
     pub(super) mailbox: Mailbox,
     pub(super) counters: Counters,
     pub(super) id: String,
-    /// The last level of its name.
+    /// The last level of the mailbox's name.
     pub(super) name: String,
-    /// Identifier of the mailbox above it.
+    /// Identifier of the parent mailbox.
     pub(super) parent: Option<String>,
     pub(super) role: Option<&'static str>,
 }
@@ -39,7 +39,7 @@ pub(super) fn role(special_use: SpecialUse) -> &'static str {
     }
 }
 
-/// Returns the special use for a role; `None` if mailboxes cannot get it.
+/// Returns the special use for a role; `None` if that role cannot be assigned to a mailbox.
 pub(super) fn special_use(wanted: &str) -> Option<SpecialUse> {
     use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Trash};
     [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
@@ -66,7 +66,7 @@ impl Folders {
         };
         let folder = |(mailbox, counters): (Mailbox, Counters)| {
             // A level can be missing because its mailbox was deleted. The name of that level then becomes
-            // part of the name of the mailbox below it.
+            // part of the name of the child mailbox.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
             let above = parent.as_ref().map_or(0, |parent| parent.as_str().len() + 1);
             let name = if mailbox.name.is_inbox() { "Inbox" } else { &mailbox.name.as_str()[above..] };

@@ -27,7 +27,7 @@ pub(super) struct HeaderProperty {
     pub(super) property: String,
     pub(super) field: String,
     pub(super) form: Form,
-    /// Whether it means all fields with this name, not only the last one.
+    /// Whether the property refers to all fields with this name, not only the last one.
     pub(super) all: bool,
 }
 
@@ -66,7 +66,7 @@ impl HeaderProperty {
     }
 }
 
-/// Returns whether a field may have the form (RFC 8621 §4.1.2).
+/// Returns whether `form` is allowed for the header field (RFC 8621 §4.1.2).
 fn allows(field: &str, form: Form) -> bool {
     let field = field.to_ascii_lowercase();
     let usual = match field.strip_prefix("resent-").unwrap_or(&field) {
@@ -83,7 +83,7 @@ fn allows(field: &str, form: Form) -> bool {
     form == Form::Raw || usual.contains(&form)
 }
 
-/// Returns a field in this form.
+/// Returns the value of a field, parsed in the given form.
 fn value(form: Form, field: &Field<'_>) -> Value {
     match form {
         Form::Raw => raw(field.value).into(),
@@ -116,8 +116,8 @@ fn email_address(entry: &HeaderAddress<'_>) -> Value {
     json!({"name": name.filter(|name| !name.is_empty()), "email": email(entry)})
 }
 
-/// Returns an address as text. If it has no domain, returns the text that the field contains in place of an
-/// address.
+/// Returns an address as text. If the address has no domain, returns the text that the field contains in
+/// place of an address.
 pub(crate) fn email(entry: &HeaderAddress<'_>) -> String {
     let octets = |part: &Option<std::borrow::Cow<'_, [u8]>>| {
         String::from_utf8_lossy(part.as_deref().unwrap_or_default()).into_owned()

@@ -1,5 +1,5 @@
-//! `Identity/get` and the other `Identity` methods (RFC 8621 §6): the addresses of the account. Names and
-//! signatures are those of the account, so identities cannot be changed.
+//! `Identity/get` and the other `Identity` methods (RFC 8621 §6): the addresses of the account. Identities
+//! cannot be changed, because their names and signatures come from the account.
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -19,7 +19,7 @@ pub(super) struct Identity {
     pub(super) address: Address,
 }
 
-/// Returns the account's address, then the aliases that lead to it.
+/// Returns the account's address, then the aliases that deliver to the account.
 pub(super) async fn identities(request: &Request<'_>) -> MethodResult<Vec<Identity>> {
     let (directory, own) = (&request.context.mail.directory, &request.account.address);
     let mut addresses = vec![own.clone()];

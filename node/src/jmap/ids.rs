@@ -1,4 +1,5 @@
-//! Identifiers of JMAP objects. All begin with a letter, because some clients fail otherwise.
+//! Identifiers of JMAP objects. Every identifier begins with a letter, because some clients fail on any other
+//! first character.
 //!
 //! | | form | the same as |
 //! | --- | --- | --- |
@@ -31,7 +32,7 @@ pub(super) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> 
     }
 }
 
-/// Identifier of an Email: all copies of a message have the same one.
+/// Identifier of an Email. All copies of a message have the same identifier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct EmailId([u8; 24]);
 
@@ -78,8 +79,9 @@ impl FromStr for EmailId {
     }
 }
 
-/// Identifier of a Thread: a hash of the identifier of its first message, which every reply names in References. So it can
-/// be computed from each message alone, on every node, and never changes.
+/// Identifier of a Thread: a hash of the Message-ID of the Thread's first message. Every reply names that
+/// Message-ID in References, so every node can compute the identifier from a single message, and the
+/// identifier never changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct ThreadId(u64);
 

@@ -19,7 +19,7 @@ pub(super) enum Flag {
 }
 
 impl Flag {
-    /// Parses a keyword, whose case does not matter; `None` if it is invalid.
+    /// Parses a keyword, ignoring case; `None` if it is invalid.
     pub(super) fn parse(keyword: &str) -> Option<Self> {
         let keyword = keyword.to_ascii_lowercase();
         match SYSTEM.iter().find(|(name, _)| *name == keyword) {
@@ -28,7 +28,7 @@ impl Flag {
         }
     }
 
-    /// Returns whether it is among the flags.
+    /// Returns whether `flags` contains this keyword.
     pub(super) fn is_in(&self, flags: &Flags) -> bool {
         match self {
             Self::System(flag) => flags.contains(*flag),
@@ -36,7 +36,7 @@ impl Flag {
         }
     }
 
-    /// Adds it to the flags.
+    /// Adds this keyword to `flags`.
     pub(super) fn insert(self, flags: &mut Flags) {
         match self {
             Self::System(flag) => flags.system = flags.system.with(flag),
@@ -44,7 +44,7 @@ impl Flag {
         }
     }
 
-    /// Removes it from the flags.
+    /// Removes this keyword from `flags`.
     pub(super) fn remove(&self, flags: &mut Flags) {
         match self {
             Self::System(flag) => flags.system = flags.system.minus(SystemFlags::EMPTY.with(*flag)),
@@ -61,7 +61,7 @@ pub(super) fn to_value(flags: &Flags) -> Value {
     all.into()
 }
 
-/// Reads keywords from JSON; `None` if one is invalid.
+/// Reads keywords from JSON; `None` if any keyword is invalid.
 pub(super) fn from_value(value: &Value) -> Option<Flags> {
     let mut flags = Flags::default();
     for (keyword, is_set) in value.as_object()? {

@@ -1,7 +1,8 @@
-//! Lists of the messages of each mailbox with the values that queries need: identifier, thread, dates, size.
+//! Per-mailbox lists of messages, with the values that queries need: identifier, thread, dates, size.
 //!
-//! A message never changes, so a list is only extended by new messages; flags, and which messages still exist, are in the
-//! mailbox's snapshot. The lists are a cache: any node can create them from the store.
+//! A message never changes, so a list only ever needs to be extended with new messages. The flags, and the
+//! set of messages that still exist, come from the mailbox's snapshot. The lists are a cache: any node can
+//! create them from the store.
 
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ pub(super) struct ListedMessage {
     pub(super) size_octets: u64,
 }
 
-/// The messages of a mailbox, by UID. Some may be expunged.
+/// The messages of a mailbox, by UID. The list may still contain expunged messages.
 #[derive(Debug, Default)]
 pub(super) struct MessageList {
     /// Greater than every UID that was read for this list.
@@ -51,7 +52,7 @@ impl MessageList {
     }
 }
 
-/// The lists of this node.
+/// This node's cache of message lists.
 pub(super) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
     /// Locks that keep two requests from reading the same messages. Several mailboxes share each lock.
@@ -101,7 +102,7 @@ impl MessageLists {
     }
 }
 
-/// Reads messages close to each other.
+/// Reads a batch of messages with UIDs that are close to each other.
 async fn read_step(
     context: &ImapContext,
     mailbox: MailboxKey,
@@ -150,7 +151,7 @@ async fn list(
     }))
 }
 
-/// Reads the references from the header if the summary lacks them, as those of older releases do.
+/// Reads the references from the header if the summary lacks them, as summaries written by older releases do.
 pub(super) async fn read_references(
     context: &ImapContext,
     record: &MessageMetadata,

@@ -15,7 +15,7 @@ use super::folders::Folders;
 use super::ids::{EmailId, ThreadId};
 use super::request::Request;
 
-/// Reads `mailboxIds`. At least one must be given.
+/// Reads `mailboxIds`. At least one mailbox must be given.
 pub(super) fn mailboxes(
     request: &Request<'_>,
     folders: &Folders,
@@ -35,7 +35,7 @@ pub(super) struct NewEmail {
     pub(super) message: Bytes,
     /// The body that already contains these octets, if the store has one.
     pub(super) stored: Option<BodyRef>,
-    /// At least one.
+    /// The mailboxes in which the Email is stored; at least one.
     pub(super) mailboxes: BTreeSet<MailboxId>,
     pub(super) flags: Flags,
     pub(super) received: Timestamp,

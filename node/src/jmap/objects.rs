@@ -33,7 +33,7 @@ impl GetArguments {
         self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
     }
 
-    /// Returns the response: those of `objects` that `ids` requests. `objects` must be all objects of the
+    /// Returns the response with the objects that `ids` requests. `objects` must contain all objects of the
     /// type.
     pub(super) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
         let id = |object: &Map<String, Value>| object["id"].as_str().unwrap_or_default().to_owned();
@@ -85,7 +85,7 @@ impl SetArguments {
     }
 }
 
-/// Fails if the client expects another state.
+/// Fails if the client expects a state other than the current one.
 pub(super) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<()> {
     match expected {
         Some(expected) if expected != state => Err(MethodError::new("stateMismatch")),

@@ -20,17 +20,17 @@ use crate::limits;
 /// Which events a client has requested.
 #[derive(Debug, Clone)]
 pub(super) struct PushOptions {
-    /// Types of objects; `None`: all.
+    /// Types of objects to report; `None` means all types.
     pub(super) types: Option<Vec<String>>,
     /// Whether the stream ends after the first change.
     pub(super) ends_after_change: bool,
-    /// Interval of pings; `None`: none.
+    /// Interval between pings; `None` means that no pings are sent.
     pub(super) ping: Option<Duration>,
     /// State that the client has seen, if it was connected before.
     pub(super) last_id: Option<String>,
 }
 
-/// Something to send.
+/// An event to send to the client.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum PushEvent {
     /// A `StateChange`, and the id of the new state.
@@ -51,8 +51,9 @@ struct Watcher {
     is_over: bool,
 }
 
-/// Returns the events for a client, from now on, or from the state that it has seen. The stream ends when the server shuts
-/// down or the account may no longer log in.
+/// Returns the stream of events for a client. The stream starts at the last state that the client has seen,
+/// or now if there is no such state. The stream ends when the server shuts down or the account may no longer
+/// log in.
 pub(super) async fn events(
     context: Arc<JmapContext>,
     account: Arc<Account>,
@@ -90,7 +91,7 @@ impl Watcher {
             tokio::select! {
                 () = drain.started() => return None,
                 () = any_change(&mut self.watched) => {
-                    // Several changes in a short time become one event.
+                    // The delay combines several changes within a short time into one event.
                     tokio::time::sleep(limits::JMAP_PUSH_DELAY).await;
                 }
                 () = tokio::time::sleep_until(ping_at.unwrap_or(check_at).min(check_at)) => {
@@ -108,7 +109,7 @@ impl Watcher {
         }
     }
 
-    /// Returns the change since the last event, if there is one. Begins to watch new mailboxes.
+    /// Returns the change since the last event, if there is one. Also starts watching new mailboxes.
     async fn changed(&mut self) -> Result<Option<PushEvent>> {
         // The watches are set first, so that no change is missed after the states were read.
         self.watch().await?;

@@ -1,5 +1,5 @@
 //! Notifies the push subscriptions of one account. Each subscription stores the last states that were sent to
-//! it, so another node can continue where this one has stopped.
+//! it, so another node can continue where this node has stopped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,9 +25,9 @@ pub(super) struct NotifierContext {
     pub(super) store: MailStore,
     pub(super) directory: Directory,
     pub(super) client: PushClient,
-    /// Limits the accounts that are read at the same time.
+    /// Limits the number of accounts that are read at the same time.
     pub(super) reads: Semaphore,
-    /// Limits the accounts with watches.
+    /// Limits the number of accounts that are watched.
     pub(super) watched: Arc<Semaphore>,
 }
 
@@ -74,7 +74,7 @@ impl Notifier {
                 }
             };
             tokio::select! {
-                // Several changes in a short time become one push.
+                // The delay combines several changes within a short time into one push message.
                 () = changed => sleep(limits::PUSH_DELAY).await,
                 () = sleep_until(due) => {}
             }
@@ -100,8 +100,8 @@ impl Notifier {
         }
     }
 
-    /// Destroys the subscriptions that have ended, and sends the remaining ones the changes that they have
-    /// not received.
+    /// Destroys the subscriptions that have ended. Sends each remaining subscription the changes that it has
+    /// not received yet.
     async fn notify(&mut self) -> Result<()> {
         let (context, id) = (self.context.clone(), self.account);
         let permit = context.reads.acquire().await;
@@ -135,8 +135,8 @@ impl Notifier {
         Ok(())
     }
 
-    /// Returns whether the subscription's credential is no longer valid. `account` is `None` while its domain
-    /// is disabled.
+    /// Returns whether the subscription's credential is no longer valid. `account` is `None` while the
+    /// account's domain is disabled.
     async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
         match one.credential {
             Credential::AppPassword(id) => {
@@ -193,8 +193,9 @@ impl Notifier {
     }
 }
 
-/// Returns a `StateChange` as text. With hundreds of mailboxes the states are too long for a push service, and are replaced
-/// by hashes: the client finds them different from its own, and asks for the changes.
+/// Returns a `StateChange` as text. With hundreds of mailboxes the states are too long for a push service, so
+/// they are replaced by hashes. The client sees that the hashes differ from its own states, and asks for the
+/// changes.
 fn message(mut change: Value) -> String {
     if change.to_string().len() > PLAINTEXT_OCTETS {
         let accounts =

@@ -25,7 +25,8 @@ impl States {
     /// Returns each type with its state. Add new types only at the end, because subscriptions store
     /// [`Self::hashes`] in this order.
     fn by_type(&self) -> [(&'static str, String); 4] {
-        // The number of UIDs that were assigned: it grows with each new message, but not with flags (RFC 8621 §1.5).
+        // This state is the number of UIDs assigned so far. It grows with each new message, but does not
+        // change with flags (RFC 8621 §1.5).
         let mailboxes = EmailState::decode(&self.email).unwrap_or_default().mailboxes;
         let added: u64 = mailboxes.iter().map(|mailbox| u64::from(mailbox.uid_next.saturating_sub(1))).sum();
         [
@@ -46,7 +47,8 @@ impl States {
         self.by_type().map(hash).into()
     }
 
-    /// Returns the `StateChange` for the wanted types whose hashes differ from the known ones; `None` if there are none.
+    /// Returns the `StateChange` for each wanted type that has a hash different from the one in `known`;
+    /// `None` if no such type has changed.
     pub(super) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
         let (hashes, mut changed) = (self.hashes(), Map::new());
         for (at, (name, state)) in self.by_type().into_iter().enumerate() {

@@ -1,5 +1,5 @@
-//! `PushSubscription/get` and `PushSubscription/set` (RFC 8620 §7.2). A client sees only the subscriptions of the
-//! credential that it has logged in with.
+//! `PushSubscription/get` and `PushSubscription/set` (RFC 8620 §7.2). A client sees only the subscriptions
+//! that were created with the credential that the client is using.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,9 +29,9 @@ struct Keys {
     auth: String,
 }
 
-/// Returns a hash that changes when a credential stops working. For an app password the hash is constant, and
-/// the password is looked up instead. The identity provider does not report revoked tokens, so subscriptions
-/// made with a token end when the account's sessions are ended.
+/// Returns a hash that changes when a credential stops working. For an app password the hash is constant,
+/// because the server checks directly whether the app password still exists. The identity provider does not
+/// report revoked tokens, so subscriptions made with a token end when the account's sessions are ended.
 pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
     let text = match credential {
         Credential::Password | Credential::TemporaryPassword => {
@@ -54,8 +54,8 @@ fn is_visible(request: &Request<'_>, subscription: &PushSubscription) -> bool {
         && subscription.expires > Timestamp::now()
 }
 
-/// Removes the account id and the states, which responses for other types contain. Subscriptions belong to no
-/// account and have no state.
+/// Removes the account id and the states from a response. Responses for other types contain these fields, but
+/// subscriptions belong to no account and have no state.
 fn without_account(mut response: Value) -> Value {
     let fields = response.as_object_mut().expect("an object");
     fields.retain(|name, _| !["accountId", "state", "oldState", "newState"].contains(&name.as_str()));
@@ -89,7 +89,8 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     given.check("")?;
     let mut results = SetResults::default();
     for (at, (name, object)) in given.create.unwrap_or_default().into_iter().enumerate() {
-        // The attempts per call are limited, because each costs a DNS lookup even if it is refused.
+        // The number of creations attempted per call is limited, because each attempt costs a DNS lookup even
+        // if it is refused.
         let created =
             if at < limits::PUSH_SUBSCRIPTIONS { create(request, &object).await } else { Err(too_many()) };
         match created {
@@ -115,7 +116,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(without_account(results.into_value("", ("", ""))))
 }
 
-/// Reads a property; one that is missing counts as `null`.
+/// Reads a property. A missing property counts as `null`.
 fn property<T: DeserializeOwned>(object: &Value, name: &str) -> Result<T, SetError> {
     T::deserialize(&object[name]).map_err(|error| SetError::invalid([name], error.to_string()))
 }
@@ -129,7 +130,7 @@ fn check_properties(object: &Value, allowed: &[&str]) -> Result<(), SetError> {
     }
 }
 
-/// Returns the time that the client wants, or the latest one allowed, in whole seconds.
+/// Returns the expiry time that the client wants, capped at the latest time allowed, in whole seconds.
 fn expiry(object: &Value, now: Timestamp) -> Result<Timestamp, SetError> {
     let latest = now.plus(limits::PUSH_LIFETIME);
     let wanted = match property::<Option<String>>(object, "expires")? {
@@ -187,8 +188,8 @@ fn too_many() -> SetError {
     )
 }
 
-/// Adds a subscription, within the limits of RFC 8620 §8.6. If the account has the maximum number, the new
-/// subscription replaces an unverified one.
+/// Adds a subscription, within the limits of RFC 8620 §8.6. If the account already has the maximum number of
+/// subscriptions, the new subscription replaces an unverified one.
 fn add(all: &mut PushSubscriptions, new: &PushSubscription, now: Timestamp) -> Result<(), SetError> {
     if all.list.iter().any(|one| one.id == new.id) {
         return Ok(());

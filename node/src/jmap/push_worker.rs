@@ -1,4 +1,4 @@
-//! Elects the node that sends all push messages, and runs a notifier there for each account with
+//! Elects the node that sends all push messages, and runs a notifier on that node for each account with
 //! subscriptions. While no account has a subscription, no lease is renewed.
 
 use std::collections::{HashMap, HashSet};
@@ -20,7 +20,7 @@ use super::push_notifier::{Notifier, NotifierContext};
 use crate::limits;
 use crate::web_push::PushClient;
 
-/// Sends the push messages of the installation while it holds the lease.
+/// Sends all push messages of the installation, as long as this node holds the lease.
 pub struct PushWorker {
     context: Arc<NotifierContext>,
     lease: Lease,
@@ -54,7 +54,7 @@ impl PushWorker {
 
     async fn follow(&mut self) {
         loop {
-            // A node that cannot renew the lease stops before another one takes it over.
+            // A node that cannot renew the lease stops sending before another node takes over the lease.
             let renewed = timeout(RENEW_INTERVAL, self.renew()).await;
             match renewed.unwrap_or_else(|_| Err(Error::Unavailable("the lease for push".into()))) {
                 Ok(watch) => {

@@ -18,7 +18,7 @@ pub(super) struct QueryChanges {
 }
 
 impl QueryChanges {
-    /// Fails with `tooManyChanges` above `max_changes`.
+    /// Returns the response. Fails with `tooManyChanges` if there are more than `max_changes` changes.
     pub(super) fn response(self, account: AccountId, max_changes: Option<usize>) -> MethodResult {
         if max_changes.is_some_and(|most| self.removed.len() + self.added.len() > most) {
             return Err(MethodError::new("tooManyChanges"));

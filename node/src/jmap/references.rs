@@ -17,7 +17,7 @@ struct ResultReference {
     path: String,
 }
 
-/// Replaces arguments whose names begin with `#` by what they refer to.
+/// Replaces each argument with a name that begins with `#` by the value that it refers to.
 pub(super) fn resolve(
     arguments: Map<String, Value>,
     responses: &[Response],

@@ -1,5 +1,5 @@
-//! What each method receives: the account, the ids of objects that the request has created, and a limit for its
-//! responses.
+//! What each method receives: the account, the ids of objects that the request has created, and a size limit
+//! for the responses.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::limits;
 pub(super) struct Request<'c> {
     pub(super) context: &'c JmapContext,
     pub(super) account: Arc<Account>,
-    /// What the client has logged in with.
+    /// The credential with which the client has logged in.
     pub(super) credential: Credential,
     pub(super) peer: &'c Peer,
     /// Ids of the created objects, by creation id (RFC 8620 §5.3).
@@ -65,7 +65,7 @@ impl<'c> Request<'c> {
     }
 }
 
-/// Reads the arguments of a method. Unknown ones are ignored.
+/// Reads the arguments of a method. Unknown arguments are ignored.
 pub(super) fn arguments<T: DeserializeOwned>(arguments: Value) -> MethodResult<T> {
     serde_json::from_value(arguments).map_err(|error| MethodError::invalid(error.to_string()))
 }
@@ -81,7 +81,8 @@ impl ResponseMemory {
         Self { octets: AtomicUsize::new(0), held: tokio::sync::Mutex::new(held) }
     }
 
-    /// Counts octets of a response. Fails if the responses become too large, or the node is short of memory.
+    /// Adds `octets` to the size of the responses. Fails if the responses become too large, or the node is
+    /// short of memory.
     pub(super) async fn add(&self, octets: usize) -> MethodResult<()> {
         let total = self.octets.fetch_add(octets, Ordering::Relaxed) + octets;
         if total > limits::JMAP_RESPONSE_OCTETS {
@@ -90,7 +91,7 @@ impl ResponseMemory {
         Ok(self.held.lock().await.grow_to(total, limits::JMAP_WAIT).await?)
     }
 
-    /// Counts a value.
+    /// Adds the estimated size of a value to the size of the responses.
     pub(super) async fn add_value(&self, value: &Value) -> MethodResult<()> {
         self.add(octets(value)).await
     }

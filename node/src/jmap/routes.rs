@@ -45,10 +45,11 @@ use crate::limits;
 #[derive(Clone, Copy)]
 struct IsPublic(bool);
 
-/// The account of a request, and what the client has logged in with.
+/// The account of a request, and the credential with which the client has logged in.
 type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>);
 
-/// Returns the routes. On a port without TLS, passwords are accepted from this machine and from trusted networks.
+/// Returns the routes. On a port without TLS, passwords are accepted only from this machine and from trusted
+/// networks.
 pub(crate) fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
     Router::new()
         .route("/.well-known/jmap", get(show_session))
@@ -65,7 +66,7 @@ pub(crate) fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
         .with_state(context)
 }
 
-/// Lets scripts of other sites read the answers.
+/// Adds the CORS headers that let scripts of other sites read the responses.
 async fn allow_other_sites(request: Request, next: Next) -> Response {
     let is_question = request.method() == Method::OPTIONS;
     let mut response =
@@ -226,8 +227,8 @@ async fn call(
     }
 }
 
-/// Reads a request body into memory. Reserves four times its size from the node's budget, to cover its parsed
-/// form too.
+/// Reads a request body into memory. Reserves four times the body's size from the node's budget, to cover the
+/// parsed form too.
 async fn read(
     context: &JmapContext,
     peer: IpAddr,
@@ -258,7 +259,7 @@ async fn next(pieces: &mut axum::body::BodyDataStream) -> Result<Option<Bytes>, 
     }
 }
 
-/// Stores an uploaded file for some days, so that a message can be created from it. The file is not kept in
+/// Stores an uploaded file for a few days, so that a message can be created from it. The file is not kept in
 /// memory.
 async fn upload(
     State(context): State<Arc<JmapContext>>,
@@ -307,7 +308,7 @@ struct DownloadQuery {
     media_type: Option<String>,
 }
 
-/// Sends a file, with headers that make a browser save it and run nothing in it.
+/// Sends a file, with headers that make a browser save the file and never execute its content.
 async fn download(
     State(context): State<Arc<JmapContext>>,
     Extension(account): Extension<Arc<Account>>,
@@ -401,7 +402,7 @@ async fn events(
     (headers, Body::from_stream(first.chain(events))).into_response()
 }
 
-/// Answers the handshake of a WebSocket, which the task of the connection then serves.
+/// Answers a WebSocket handshake. The connection's task then serves the WebSocket.
 async fn open_socket(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
@@ -419,8 +420,8 @@ async fn open_socket(
         );
     };
     let base = base(&context, is_public, headers);
-    // A browser lets any site open a WebSocket with the password that it has stored for this server, which it
-    // does not allow for other requests. So the origin is checked here.
+    // When any site opens a WebSocket, the browser sends the password that it has stored for this server. It
+    // does not do so for other cross-site requests. The origin must therefore be checked here.
     if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
         return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
     }

@@ -23,11 +23,11 @@ struct Arguments {
     email_ids: Vec<String>,
 }
 
-/// Octets of text that are searched for a preview.
+/// Maximum amount of text that is searched to build a preview, in octets.
 const SEARCHED_OCTETS: u64 = 256 << 10;
-/// Octets of a preview with its marks (RFC 8621 §5).
+/// Maximum length of a preview including its `<mark>` tags, in octets (RFC 8621 §5).
 const PREVIEW_OCTETS: usize = 255;
-/// Characters in front of the first match.
+/// Number of characters that a preview shows before the first match.
 const CHARACTERS_BEFORE: usize = 40;
 
 pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -108,8 +108,8 @@ fn preview(text: &str, words: &[String]) -> Option<String> {
     marked(&text[start..], words, PREVIEW_OCTETS)
 }
 
-/// Returns HTML in which the words are marked; `None` if the text contains none of the words. Stops before
-/// `max` octets.
+/// Returns HTML in which the words are marked; `None` if the text contains none of the words. The HTML is at
+/// most `max` octets long.
 fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
     let (mut out, mut rest, mut is_found) = (String::new(), text, false);
     while let Some(character) = rest.chars().next() {

@@ -1,5 +1,6 @@
-//! State strings (RFC 8620 §1.6.2). A state contains UIDNEXT and HIGHESTMODSEQ of each mailbox, so any node can read it,
-//! also after a failover. The changes since then come from the change logs of the mailboxes.
+//! State strings (RFC 8620 §1.6.2). A state contains UIDNEXT and HIGHESTMODSEQ of each mailbox, so any node
+//! can interpret it, even after a failover. The changes since a state come from the change logs of the
+//! mailboxes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,7 +14,7 @@ const MAILBOX: u8 = 2;
 /// State of all Emails and Threads of an account.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct EmailState {
-    /// By UIDVALIDITY, which identifies a mailbox.
+    /// The mailboxes, sorted by UIDVALIDITY, which identifies a mailbox.
     pub(super) mailboxes: Vec<KnownMailbox>,
     /// The last change that the client received, if it received only part of a mailbox's changes.
     pub(super) partial: Option<ReportedChange>,
@@ -36,7 +37,7 @@ pub(super) struct ReportedChange {
 }
 
 impl EmailState {
-    /// Returns the state that the counters show.
+    /// Returns the current state, computed from the counters of the mailboxes.
     pub(super) fn of(folders: &Folders) -> Self {
         let known = |folder: &super::folders::Folder| KnownMailbox {
             uid_validity: folder.mailbox.uid_validity,
@@ -103,8 +104,8 @@ impl EmailState {
     }
 }
 
-/// State of all Mailboxes. Each has two hashes: one of its counts of Emails and Threads, and one of its other
-/// properties.
+/// State of all Mailboxes. For each Mailbox it contains two hashes: a hash of the Email and Thread counts,
+/// and a hash of the other properties.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct MailboxState(Vec<HashedMailbox>);
 
@@ -112,9 +113,9 @@ pub(super) struct MailboxState(Vec<HashedMailbox>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct HashedMailbox {
     pub(super) uid_validity: u32,
-    /// 24 bits.
+    /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
-    /// 24 bits.
+    /// 24-bit hash of the Email and Thread counts.
     pub(super) counts: u32,
 }
 
@@ -177,7 +178,7 @@ impl MailboxState {
     }
 }
 
-/// Returns the state of objects that rarely change: a hash of them.
+/// Returns the state for objects that rarely change. The state is a hash of their content.
 pub(super) fn of_content(content: &impl serde::Serialize) -> String {
     let text = serde_json::to_vec(content).unwrap_or_default();
     URL_SAFE_NO_PAD.encode(&blake3::hash(&text).as_bytes()[..9])

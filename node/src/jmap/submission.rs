@@ -24,7 +24,7 @@ use super::{dates, email_set, header_forms, identity, ids, state};
 use crate::limits;
 use crate::line_ends::{bare_line_feeds, with_line_ends};
 
-/// There are never any objects, so their state never changes.
+/// EmailSubmission objects are never stored, so their state never changes.
 const STATE: &str = "0";
 
 #[derive(Deserialize)]
@@ -57,7 +57,7 @@ struct EnvelopeAddress {
     parameters: Option<Map<String, Value>>,
 }
 
-/// Returns the response, and that of the implicit `Email/set` if there is one.
+/// Returns the response, and the response of the implicit `Email/set` if there is one.
 pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<(Value, Option<Value>)> {
     let given: Arguments = arguments(given)?;
     given.set.check(STATE)?;
@@ -108,7 +108,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
         return Err(error.with("maxSize", context.message_octets()));
     }
     let octets = usize::try_from(email.record.size_octets).unwrap_or(usize::MAX);
-    // The extra eighth is for line ends that may be added.
+    // An eighth more is reserved, for line ends that may have to be added.
     let memory = context.mail.budget.reserve(octets + octets / 8, limits::JMAP_WAIT).await;
     let memory = memory.map_err(MethodError::from)?;
     let message = read(request, &email).await?;

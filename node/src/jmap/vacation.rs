@@ -1,8 +1,9 @@
-//! `VacationResponse/get` and `/set` (RFC 8621 §8): the absence note of the account's page in the console.
+//! `VacationResponse/get` and `/set` (RFC 8621 §8): the out-of-office note, which is also shown on the
+//! account's page in the console.
 //!
-//! JMAP and the console write the same Sieve script. Its first line contains the note and the rules of the
-//! console as JSON. The console supports only whole days. Times of day are kept in separate fields, which are
-//! lost when the console saves the note.
+//! JMAP and the console write the same Sieve script. The script's first line contains the note and the
+//! console's filter rules as JSON. The console supports only whole days. Times of day are kept in separate
+//! fields, which are lost when the console saves the note.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -29,7 +30,7 @@ const PROPERTIES: [&str; 7] = ["id", "isEnabled", "fromDate", "toDate", "subject
 struct Stored {
     note: Note,
     rules: Vec<Rule>,
-    /// Another script that is run too.
+    /// Name of another script that this script includes.
     include: Option<String>,
 }
 
@@ -39,9 +40,9 @@ struct Note {
     active: bool,
     subject: String,
     text: String,
-    /// First day, as `2026-07-01`; empty: at once.
+    /// First day, such as `2026-07-01`. If empty, the note applies at once.
     from: String,
-    /// Last day; empty: without an end.
+    /// Last day. If empty, the note has no end date.
     until: String,
     /// The exact start and end times, if a JMAP client has set them.
     #[serde(rename = "fromDate", skip_serializing_if = "Option::is_none")]
@@ -163,7 +164,7 @@ impl Note {
     }
 }
 
-/// Returns what is stored, and whether the script is active.
+/// Returns the settings that are stored in the script, and whether the script is active.
 async fn load(request: &Request<'_>) -> MethodResult<(Stored, bool)> {
     let directory = &request.context.mail.directory;
     let scripts = directory.scripts(request.id()).await?;
@@ -233,7 +234,7 @@ async fn update(request: &Request<'_>, patch: Map<String, Value>) -> Result<Valu
             "toDate" => note.set_to(time()?),
             "subject" => note.subject = text()?,
             "textBody" => note.text = text()?,
-            // Replies are plain text.
+            // Only null is accepted, because automatic replies are plain text.
             "htmlBody" if value.is_null() => {}
             "htmlBody" => changed = serde_json::json!({"htmlBody": null}),
             _ => return Err(invalid()),

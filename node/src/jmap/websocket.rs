@@ -1,5 +1,5 @@
-//! Requests and push over a WebSocket (RFC 8887). Requests run one after the other, and the next message is read only when
-//! the last answer is sent.
+//! Requests and push over a WebSocket (RFC 8887). Requests run one after the other, and the next message is
+//! read only after the previous response has been sent.
 
 use std::sync::Arc;
 
@@ -43,13 +43,13 @@ pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
     Some(STANDARD.encode(digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &text)))
 }
 
-/// A client that has logged in with its handshake.
+/// A client that has logged in during the WebSocket handshake.
 pub(super) struct Session {
     pub(super) context: Arc<JmapContext>,
     pub(super) account: Arc<Account>,
     pub(super) credential: Credential,
     pub(super) peer: Peer,
-    /// State of its session object.
+    /// The state string of the client's session object.
     pub(super) state: Value,
 }
 
@@ -63,21 +63,22 @@ struct PushEnable {
 type Events = BoxStream<'static, PushEvent>;
 
 impl Session {
-    /// Serves the connection until the client leaves, its login ends, or the server shuts down.
+    /// Serves the connection until the client leaves, its login becomes invalid, or the server shuts down.
     pub(super) async fn run(mut self, stream: impl AsyncRead + AsyncWrite + Unpin) {
         let most = Some(limits::JMAP_SOCKET_MESSAGE_OCTETS);
         let config = WebSocketConfig::default().read_buffer_size(4096).write_buffer_size(0);
         let config = config.max_message_size(most).max_frame_size(most);
         let mut socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
         if let Some((code, reason)) = self.converse(&mut socket).await {
-            // The client may be gone.
+            // Errors are ignored, because the client may already have disconnected.
             let _ =
                 timeout(limits::JMAP_WAIT, socket.close(Some(CloseFrame { code, reason: reason.into() })))
                     .await;
         }
     }
 
-    /// Returns why the server closes the connection; `None` if it has ended otherwise.
+    /// Handles messages and events until the connection ends. Returns the reason if the server closes the
+    /// connection, and `None` if the connection has ended in another way.
     async fn converse<S>(&mut self, socket: &mut WebSocketStream<S>) -> Option<(CloseCode, &'static str)>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -97,7 +98,7 @@ impl Session {
                         Ok(Message::Text(_)) if !self.is_valid().await => return LOGGED_OUT,
                         Ok(Message::Text(text)) => Box::pin(self.handle(text.as_bytes(), &mut events)).await,
                         Ok(Message::Binary(_)) => return Some((CloseCode::Unsupported, "send text")),
-                        // The library answers pings and the client's close.
+                        // The WebSocket library itself answers pings and the client's close frame.
                         Ok(_) => None,
                         Err(Error::Capacity(_)) => {
                             let mut problem = RequestError::limit("maxSizeRequest").into_value();
@@ -142,7 +143,7 @@ impl Session {
         true
     }
 
-    /// Handles a message, and returns the answer if it has one.
+    /// Handles a message, and returns the response, if the message needs one.
     async fn handle(&self, text: &[u8], events: &mut Events) -> Option<Value> {
         let mut id = None;
         let handled = async {
@@ -164,7 +165,8 @@ impl Session {
         Some(answer)
     }
 
-    /// Returns the response to a request, nothing for other messages, or problem details.
+    /// Returns the response if the message is a request, and `None` for other messages. An error contains
+    /// problem details.
     async fn dispatch(&self, message: Value, events: &mut Events) -> Result<Option<Value>, Value> {
         let invalid = |detail: String| RequestError::new("notRequest", detail).into_value();
         match message["@type"].as_str() {

@@ -1,7 +1,7 @@
 //! Sources from which `sterna import` takes mail. The import never changes a source.
 //!
-//! Reading order: `source` (what the import asks of each), `text` (the form in which messages are compared
-//! and stored), then `maildir`, `mbox`, `imap` and `hmailserver`.
+//! Reading order: `source` (the interface that each source implements), `text` (the form in which messages
+//! are compared and stored), then `maildir`, `mbox`, `imap` and `hmailserver`.
 
 pub(crate) mod hmailserver;
 pub(crate) mod imap;

@@ -7,11 +7,11 @@ use sterna_storage::types::{ImportId, Timestamp};
 /// A folder at the source.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SourceFolder {
-    /// Names of its levels, outermost first.
+    /// The levels of the folder's name, outermost first.
     pub(crate) levels: Vec<String>,
-    /// Its special use as in LIST, such as `\Sent`, if the source knows it.
+    /// The folder's special-use attribute, such as `\Sent`, if the source provides one.
     pub(crate) special_use: Option<String>,
-    /// Whether its name is subscribed. `None` if the source has no subscriptions.
+    /// Whether the folder is subscribed. `None` if the source has no subscriptions.
     pub(crate) subscribed: Option<bool>,
     /// Whether the name is only a subscription, which cannot contain messages.
     pub(crate) name_only: bool,
@@ -30,7 +30,7 @@ pub(crate) enum Identity {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ListedMessage {
     pub(crate) identity: Identity,
-    /// Where the source finds it in the open folder.
+    /// The position by which the source finds the message in the open folder.
     pub(crate) position: u64,
     pub(crate) size_octets: u64,
 }
@@ -52,7 +52,8 @@ pub(crate) struct Unreadable {
     pub(crate) reason: String,
 }
 
-/// A source of mail. An error of a method ends the import; an error for a single message does not.
+/// A source of mail. If a method returns an error, the import ends. An error in the result for a single
+/// message does not end the import.
 #[async_trait(?Send)]
 pub(crate) trait MailSource {
     /// Returns all folders.
@@ -61,8 +62,8 @@ pub(crate) trait MailSource {
     /// Opens the folder with this index in [`Self::folders`] and lists its messages, oldest first.
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>>;
 
-    /// Reads messages of the open folder. Returns a result for each, in order; `None` if it was deleted
-    /// since.
+    /// Reads messages of the open folder. Returns one result per message, in order; `None` for a message that
+    /// was deleted after it was listed.
     async fn read(
         &mut self,
         messages: &[ListedMessage],

@@ -1,13 +1,13 @@
-//! The form in which messages are compared and stored. It is the same whether a message comes from a file or
-//! by IMAP, so that none is copied twice.
+//! The form in which messages are compared and stored. The form is the same whether a message comes from a
+//! file or by IMAP, so that no message is copied twice.
 
 use sterna_gateway::message::{date, header};
 use sterna_storage::types::{ImportId, Timestamp};
 
 use crate::line_ends::{bare_line_feeds, with_line_ends};
 
-/// Returns the text with CR LF at the end of each line, and without NUL, which IMAP cannot return: Dovecot
-/// sends the octet 0x80 in its place.
+/// Returns the text with CR LF at the end of each line, and without NUL octets. IMAP cannot return NUL;
+/// Dovecot sends the octet 0x80 in its place.
 pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
     if memchr::memchr(0, &text).is_some() {
         text.iter_mut().filter(|octet| **octet == 0).for_each(|octet| *octet = 0x80);
@@ -28,12 +28,12 @@ pub(crate) fn hash(parts: &[&[u8]]) -> ImportId {
     ImportId(*hasher.finalize().as_bytes().first_chunk().expect("32 octets hold 16"))
 }
 
-/// Returns when the message arrived, by its newest Received field, or else when it was written.
+/// Returns the date of the message's newest Received field, or else the date in its Date field.
 pub(super) fn received_date(text: &[u8]) -> Option<Timestamp> {
     received_date_with_zone(text).map(|(date, _)| date)
 }
 
-/// Like [`received_date`], with the zone of that field in minutes east of UTC.
+/// Like [`received_date`], but also returns the date's time zone, in minutes east of UTC.
 pub(super) fn received_date_with_zone(text: &[u8]) -> Option<(Timestamp, i32)> {
     let date = |name: &str| {
         let field = header::fields(&text[..header::length(text)]).find(|field| field.is(name))?;

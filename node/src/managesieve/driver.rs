@@ -19,11 +19,11 @@ use super::session::{ConnectionInfo, LoginRefusal, ScriptRequest, ScriptResult, 
 
 /// State shared by the ManageSieve sessions of a node.
 pub struct ManageSieveContext {
-    /// Timeout from the connection to a successful login.
+    /// Time limit from accepting the connection to a successful login.
     pub login_timeout: Duration,
     /// Timeout between commands.
     pub idle_timeout: Duration,
-    /// Timeout for sending, while the client reads nothing.
+    /// Write timeout: how long a client may stop reading.
     pub write_timeout: Duration,
     /// Networks from which clients may log in without TLS.
     pub trusted_networks: Vec<Network>,
@@ -31,7 +31,7 @@ pub struct ManageSieveContext {
     pub tls: ServerTls,
     /// Verifies logins.
     pub authenticator: Authenticator,
-    /// Contains the scripts.
+    /// The directory of domains and accounts, which stores the scripts.
     pub directory: Directory,
     /// Graceful shutdown of the server.
     pub drain: Drain,
@@ -85,7 +85,7 @@ impl Driver {
                 if self.account.is_some() {
                     self.deadline = Instant::now() + self.context.idle_timeout;
                 }
-                // Pipelined input never blocks the task: yield to other tasks here.
+                // Reading pipelined input never blocks, so yield to other tasks here.
                 tokio::task::consume_budget().await;
             }
             self.flush().await?;
@@ -173,7 +173,7 @@ impl Driver {
         Ok(None)
     }
 
-    /// Carries out a request; `None` if the account was deleted, disabled or has changed its password.
+    /// Carries out a request; `None` if the account was deleted or disabled, or its password has changed.
     async fn request(&mut self, request: ScriptRequest) -> Option<ScriptResult> {
         let directory = &self.context.directory;
         let known = self.account.as_ref()?;

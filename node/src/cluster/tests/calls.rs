@@ -69,7 +69,7 @@ impl RequestHandler for Crowd {
     async fn peer_lost(&self, _: NodeId) {}
 }
 
-/// TCP proxy between clients and a node, until it is cut.
+/// A TCP proxy that forwards between clients and a node until the test cuts it.
 struct Wire {
     address: SocketAddr,
     cut: Drain,
@@ -104,7 +104,7 @@ impl Wire {
     }
 }
 
-/// Reports lost peers to the test, each with a channel that closes when the peer is back.
+/// Reports each lost peer to the test, together with a channel that closes when the peer is back.
 struct Host {
     missed: mpsc::UnboundedSender<(NodeId, oneshot::Receiver<()>)>,
 }
@@ -158,7 +158,7 @@ async fn interrupted_call_is_reported_as_lost() {
     assert_lost(outcome);
     assert_not_sent(call(&caller, "nobody there").await, "refused");
     assert_not_sent(call(&caller, "left alone for a moment").await, "refused");
-    // With a new address there is no backoff.
+    // The backoff does not apply once the node has a new address.
     let elsewhere = realm.start(1, Arc::new(EchoWithSender));
     peers.replace(only(NodeId(1), elsewhere.address));
     assert_eq!(call(&caller, "moved").await.expect("an answer"), "7 Log moved");
@@ -238,7 +238,7 @@ async fn calls_arrive_in_order() {
     let node = realm.start(1, scribe.clone());
     let caller = caller(realm.live(7), &node);
     let request = |number: u64| {
-        // Some requests are long, so that later ones are complete before them.
+        // Some requests are long, so that shorter requests that were sent later arrive first.
         let rest = if number.is_multiple_of(100) { 200_000 } else { 8 };
         let mut octets = number.to_be_bytes().to_vec();
         octets.resize(8 + rest, 0);

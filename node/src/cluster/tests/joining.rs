@@ -22,7 +22,7 @@ fn until() -> Timestamp {
     Timestamp::now().plus(TIMEOUT)
 }
 
-/// Sends a join request to the node `at`, with a new token unless one is given.
+/// Sends a join request to the node at the address `at`. Creates a new token if none is given.
 async fn ask(
     realm: &TestPki,
     at: SocketAddr,
@@ -189,7 +189,8 @@ async fn certificate_not_yet_valid_uses_previous_one() {
     assert_eq!(live.current().facts, before);
     let shown = folder.credentials_at(ahead).expect("readable").expect("there").facts;
     assert!(shown.is_valid(ahead) && shown != before);
-    // Without the previous certificate, the current one is renewed.
+    // If the previous certificate is missing, the current certificate is renewed, because it is not valid
+    // yet.
     std::fs::remove_file(data.path().join("cluster/previous.pem")).expect("there");
     live.replace(folder.credentials().expect("readable").expect("there"));
     assert!(renewal.renew_if_due(now).await.expect("renewed"));
@@ -328,7 +329,7 @@ async fn unauthenticated_clients_can_only_request_join() {
         let (_, told) = connect::read_response(answer, 1000).await.expect("short");
         assert!(told.starts_with(b"only one join request"), "{told:?}");
     }
-    // An invalid request is not repeated in the error, which is logged.
+    // The error does not quote the invalid request, because errors are logged.
     let mut sender =
         connect::connect(&at, tls::join_client_config(authority).expect("right")).await.expect("connects");
     let answer =
@@ -354,7 +355,7 @@ async fn removed_node_cannot_rejoin_with_old_token() {
     data_folder::create(&data.path().join("cluster/joining.key"), key.as_bytes()).expect("written");
     let refused = ask(&realm, node.address, data.path(), Some(&token)).await.expect_err("removed");
     assert!(refused.to_string().contains("node 2 was removed"), "{refused:#}");
-    // A later node gets the removal with its join response.
+    // A node that joins later learns of the removal from its join response.
     let other = tempfile::tempdir().expect("a folder");
     ask(&realm, node.address, other.path(), None).await.expect("let in");
     let members = ClusterFolder::below(other.path()).members().expect("there");

@@ -1,4 +1,4 @@
-//! Tests of peers that stop responding: detected in time, without effect on others.
+//! Tests that a peer that stops responding is detected in time and does not affect other peers.
 
 use sterna_storage::limits::CALL_OCTETS;
 use tokio::net::{TcpListener, TcpStream};
@@ -23,7 +23,7 @@ async fn silent_peer_delays_only_its_own_calls() {
     // A long response timeout does not extend the send timeout.
     let timeouts = CallTimeouts { sending: brief, answer: TIMEOUT };
     assert_not_sent(caller.call(NodeId(2), Channel::Log, Bytes::new(), timeouts).await, "within 200ms");
-    // After a failed connection, calls fail immediately instead of waiting for the next attempt.
+    // After a connection attempt has failed, calls fail immediately instead of waiting for the next attempt.
     assert_not_sent(caller.call(NodeId(2), Channel::Log, Bytes::new(), TIMEOUT.into()).await, "no answer");
     let begun = std::time::Instant::now();
     for _ in 0..3 {

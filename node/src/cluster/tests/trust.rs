@@ -39,9 +39,9 @@ async fn server_identifies_calling_node() {
 async fn node_of_other_cluster_is_rejected() {
     let (realm, other) = (TestPki::new().await, TestPki::new().await);
     let node = realm.start(1, Arc::new(EchoWithSender));
-    // Another CA and another cluster: each side rejects the other.
+    // The caller has another CA and belongs to another cluster, so each side rejects the other.
     assert_not_sent(call(&caller(other.live(7), &node), "x").await, "certificate");
-    // This CA signed a certificate for another cluster, as a stolen CA key could.
+    // This cluster's CA signs a certificate for another cluster, as an attacker with a stolen CA key could.
     let crossed = TestPki { cluster: other.cluster, ..TestPki::new().await };
     let authority = Authority::from_parts(
         crossed.cluster,
@@ -134,7 +134,7 @@ async fn removed_node_is_disconnected_immediately() {
     assert!(told.contains(tls::REMOVED), "{told}");
     let other = super::caller(realm.live(8), &node);
     call(&other, "unharmed").await.expect("an answer");
-    // Conversely, the removed node is not called.
+    // In the other direction, a node does not call a removed node.
     let peers = NodeTable::new(only(NodeId(1), node.address));
     let caller = RpcClient::new(realm.live(8), peers.clone(), Incarnation::random());
     peers.replace(NodeList { removed: [NodeId(1)].into(), ..NodeList::default() });
@@ -188,7 +188,7 @@ async fn unlisted_certificate_key_is_rejected() {
         }
     }
     call(&caller(seven.clone(), &node), "it is me").await.expect("an answer");
-    // Conversely, the server at a node's address must have that node's key.
+    // In the other direction, a client requires the server at a node's address to have that node's key.
     let keys = [(NodeId(1), seven.current().facts.key)].into();
     let peers = NodeTable::new(NodeList { keys, ..only(NodeId(1), node.address) });
     let caller = RpcClient::new(seven, peers, Incarnation::random());

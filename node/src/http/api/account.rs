@@ -74,7 +74,7 @@ pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Op
     }
 }
 
-/// Hashes a new password of an account, if it is long enough.
+/// Checks that a new password is long enough, and returns the form in which it is stored.
 pub(super) async fn store(
     admin: &ApiState,
     address: &Address,
@@ -217,7 +217,7 @@ pub(in crate::http) async fn delete(
 }
 
 /// Fails if the account is under a legal hold. The directory has its own mark for holds, and checks it when
-/// it deletes the account. This check is still needed, because a hold that an older release has set lacks
+/// it deletes the account. This check is still needed, because holds that were set by an older release lack
 /// that mark.
 pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
     match admin.mail.hold(account.id).await? {

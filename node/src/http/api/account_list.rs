@@ -19,7 +19,8 @@ use crate::http::types::{AccountDetails, AccountQuery, AccountView, Page};
 use crate::limits;
 
 /// Lists accounts with their storage use. A list of one domain without a search text is sorted by name, any
-/// other list by age. A search ends a page early after many accounts that do not match.
+/// other list by the age of the accounts. A search returns a short page if it has read many accounts that do
+/// not match.
 pub(in crate::http) async fn search(
     admin: Context,
     caller: Caller,

@@ -32,7 +32,8 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.into_iter().zip(personal).map(Into::into).collect(), next: page.next }))
 }
 
-/// Returns a page of some aliases of a domain, for `after` and `limit`.
+/// Returns a page of the domain's aliases that `is_selected` accepts. `page` contains the parameters `after`
+/// and `limit`.
 async fn selected(
     admin: &ApiState,
     domain: &DomainName,
@@ -94,7 +95,8 @@ pub(in crate::http) async fn delete(
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Lists the aliases of the account's domain that lead to it. Pages may be short or empty; the last one has no `next`.
+/// Lists the aliases of the account's domain that deliver to the account. Pages may be short or empty; the
+/// last one has no `next`.
 pub(in crate::http) async fn of_account(
     admin: Context,
     address: ApiPath<Address>,

@@ -27,7 +27,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: passwords.into_iter().map(Into::into).collect(), next: None }))
 }
 
-/// Creates a random password. Only this response contains it.
+/// Creates a random password. This response is the only place where the password is ever shown.
 pub(in crate::http) async fn create(
     admin: Context,
     address: ApiPath<Address>,

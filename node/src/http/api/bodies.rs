@@ -21,8 +21,8 @@ pub(in crate::http) struct VerifyQuery {
     read: bool,
 }
 
-/// Returns where bodies are stored, how many wait to be packed, and what this node has requested from the
-/// object store.
+/// Returns where bodies are stored, how many bodies are waiting to be packed, and statistics of this node's
+/// requests to the object store.
 pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<BodiesView>> {
     let waiting = admin.bodies.pack_backlog().await?;
     let meter = admin.bodies.bucket().meter();
@@ -46,7 +46,8 @@ pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<BodiesView
     }))
 }
 
-/// Compares references and stored bodies in both directions. Reports the number of bodies checked so far.
+/// Checks that each reference has a stored body, and that each stored body has a reference. Reports the
+/// number of bodies checked so far.
 pub(in crate::http) async fn verify(
     admin: Context,
     query: ApiQuery<VerifyQuery>,

@@ -1,4 +1,4 @@
-//! Handlers for what `sterna doctor` checks, and the same checks for its daily run.
+//! Handlers that run the checks of `sterna doctor`. The daily run uses the same checks.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{ChecksQuery, RelayTarget};
 use crate::limits::{ADMIN_PAGE_ITEMS, STORES_ANSWER_TIMEOUT};
 
-/// Judges the state of the server, and looks at its mail hosts as other mail servers do.
+/// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
 pub(in crate::http) async fn server(
     admin: Context,
     query: ApiQuery<ChecksQuery>,
@@ -27,7 +27,8 @@ pub(in crate::http) async fn server(
     marked(&admin, findings).await
 }
 
-/// Compares the DNS records of a domain with those that it needs, and looks at the server to which it relays its mail.
+/// Compares the DNS records of a domain with the required records. If the domain relays its mail, also checks
+/// the target server.
 pub(in crate::http) async fn domain(
     admin: Context,
     name: ApiPath<DomainName>,

@@ -60,7 +60,7 @@ pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<ClusterVie
     let identity = membership.identity();
     let authority = &membership.credentials().current().authority;
     let authority = public_key_fingerprint(authority).map_err(ApiError::internal)?;
-    // The status is needed most when the node list cannot be read, so reading it has a short timeout.
+    // The status is needed most when the node list cannot be read, so the list is read with a short timeout.
     let timeout = limits::STORES_ANSWER_TIMEOUT;
     let roster = membership.registrar().roster();
     let (roster, silent) =
@@ -138,8 +138,8 @@ fn group(group: &Arc<Group>) -> GroupView {
     }
 }
 
-/// Makes the node a voter of both groups. Returns `503` while it is still copying their data; the caller
-/// retries.
+/// Makes the node a voter of both groups. Returns `503` while the node is still copying the groups' data; the
+/// caller retries.
 pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let (membership, node) = (membership(&admin)?, NodeId(id.0));
     storing_member(membership, node).await?;
@@ -154,8 +154,8 @@ pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiR
     adding.await.map_err(ApiError::internal)?
 }
 
-/// Makes the node a learner of the directory: it keeps a current replica without a vote. Existing members are
-/// not changed.
+/// Makes the node a learner of the directory: it keeps a current replica without a vote. Does nothing if the
+/// node is already a member.
 pub(in crate::http) async fn add_learner(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let (membership, node) = (membership(&admin)?, NodeId(id.0));
     storing_member(membership, node).await?;

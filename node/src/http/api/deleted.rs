@@ -72,7 +72,8 @@ pub(in crate::http) async fn export(admin: Context, path: ApiPath<(Address, u64)
     Ok(mail_export::response(admin.0, records))
 }
 
-/// Restores up to [`limits::UNDELETED_MESSAGES`] messages. Can be repeated: none is restored twice.
+/// Restores up to [`limits::UNDELETED_MESSAGES`] messages. The request can be repeated, because no message is
+/// restored twice.
 pub(in crate::http) async fn restore(
     admin: Context,
     path: ApiPath<(Address, u64)>,
@@ -113,7 +114,7 @@ async fn find_or_create(admin: &ApiState, account: AccountId, name: &MailboxName
             admin.mail.set_subscribed(account, name, true).await?;
             Ok(created.id)
         }
-        // Another request has created it meanwhile.
+        // Another request has created the mailbox in the meantime.
         Err(Error::Exists(_)) => Ok(admin.mail.mailbox(account, name).await?.id),
         Err(error) => Err(error.into()),
     }

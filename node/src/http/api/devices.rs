@@ -15,7 +15,7 @@ use crate::http::types::{
     BrowserSessionView, CredentialView, Empty, Page, RecentLoginView, WithPropagation, shown_id,
 };
 
-/// Lists the valid sessions in browsers, newest first.
+/// Lists the valid browser sessions, newest first.
 pub(in crate::http) async fn sessions(
     admin: Context,
     caller: Caller,
@@ -36,7 +36,7 @@ pub(in crate::http) async fn sessions(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Ends one session in a browser.
+/// Ends one browser session.
 pub(in crate::http) async fn end_one(
     admin: Context,
     path: ApiPath<(Address, String)>,
@@ -51,7 +51,7 @@ pub(in crate::http) async fn end_one(
     Ok(Json(Empty {}))
 }
 
-/// Ends all sessions in browsers except the caller's, and disconnects all mail programs.
+/// Ends all browser sessions except the caller's, and disconnects all mail programs.
 pub(in crate::http) async fn end_all(
     admin: Context,
     caller: Caller,

@@ -36,7 +36,7 @@ pub(in crate::http) async fn list(
     Ok(Json(records))
 }
 
-/// Returns the records that can be published as they are.
+/// Returns the records that can be published without being edited first.
 pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Vec<DnsRecord>>> {
     let domain = load_or_404(&admin, &name.0).await?;
     if !admin.host_name.as_str().contains('.') {
@@ -87,7 +87,7 @@ fn records(domain: &Domain, name: &DomainName, hosts: &MailHosts, addresses: &[N
     records
 }
 
-/// Returns the records by which mail programs find the services that are open.
+/// Returns the records by which mail programs find the enabled services.
 fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl Iterator<Item = DnsRecord> {
     let srv = move |(service, port): &(&str, u16)| {
         record(format!("_{service}._tcp.{name}"), "SRV", format!("0 1 {port} {host}."))
@@ -95,7 +95,7 @@ fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl 
     open.iter().map(srv)
 }
 
-/// Returns the records of a domain that has its mailboxes on another server. The preferences leave room to
+/// Returns the records of a domain that has its mailboxes on another server. The MX preferences leave room to
 /// list that server with preference 10. There is no SPF record, because only the operator of that server
 /// knows which servers send the domain's mail.
 fn relay_records(name: &DomainName, hosts: &MailHosts) -> Vec<DnsRecord> {
@@ -104,7 +104,7 @@ fn relay_records(name: &DomainName, hosts: &MailHosts) -> Vec<DnsRecord> {
     primary.chain(hosts.backup.iter().map(|host| mx(30, host))).collect()
 }
 
-/// Returns an SPF record that allows a mechanism and these addresses (RFC 7208 §5.6).
+/// Returns an SPF record that allows `mechanism` and `addresses` (RFC 7208 §5.6).
 fn spf(mechanism: &str, addresses: &[Network]) -> String {
     let addresses = addresses.iter().map(|network| {
         let text = network.to_string();
@@ -117,7 +117,7 @@ fn spf(mechanism: &str, addresses: &[Network]) -> String {
 }
 
 /// Returns the records by which mail programs find their settings: a CNAME each for Thunderbird and Outlook,
-/// and an SRV record that Outlook uses if the certificate lacks these names.
+/// and an SRV record that Outlook uses if the certificate does not cover the names of the CNAME records.
 fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
     [
         record(format!("autoconfig.{name}"), "CNAME", format!("{host}.")),

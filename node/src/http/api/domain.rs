@@ -60,7 +60,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
 }
 
-/// Returns a page of the domains that a role names.
+/// Returns a page of the domains that an administrator's role covers.
 async fn administered(
     admin: &ApiState,
     role: &AdminRole,
@@ -229,7 +229,7 @@ fn junk_score_tenths(score: f64) -> Result<u32> {
     }
 }
 
-/// Deletes a domain. Reports progress, because it may have many accounts.
+/// Deletes a domain. Reports progress, because the domain may have many accounts.
 pub(in crate::http) async fn delete(
     admin: Context,
     name: ApiPath<DomainName>,
@@ -242,7 +242,8 @@ pub(in crate::http) async fn delete(
         return Err(ApiError::invalid(format!("{name} is an alias of the domain {domain}")));
     }
     let guarded = admin.directory.only_if(if_match.0);
-    // Without accounts this is quick, and an error can be returned as the HTTP status.
+    // If no accounts are to be deleted, the deletion is quick, so an error can be returned as the HTTP
+    // status.
     if !query.0.accounts {
         let deleted = delete_empty(&admin, &guarded, &name, 0).await?;
         return Ok(progress_response(async move |_| Ok(deleted)));

@@ -36,7 +36,8 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
-/// Lists the groups of the account's domain that it owns. Pages may be short or empty; the last one has no `next`.
+/// Lists the groups that the account owns in its own domain. Pages may be short or empty; the last one has no
+/// `next`.
 pub(in crate::http) async fn of_account(
     admin: Context,
     address: ApiPath<Address>,

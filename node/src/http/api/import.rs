@@ -9,8 +9,8 @@ use crate::http::extract::ApiJson;
 use crate::http::state::Context;
 use crate::http::types::{ImportView, ImportedAccountView, RefusedView, WithPropagation, into_addresses};
 
-/// Creates the accounts that do not exist yet. An invalid one does not affect the others, and the same
-/// request can be repeated.
+/// Creates the accounts that do not exist yet. An invalid account does not affect the other accounts, and the
+/// same request can be repeated.
 pub(in crate::http) async fn accounts(
     admin: Context,
     given: ApiJson<Vec<ImportedAccountView>>,

@@ -1,4 +1,4 @@
-//! Searches in lists of the directory, with a limit on the records that one request reads.
+//! Searches in lists of the directory, with a limit on the number of records that one request reads.
 
 use sterna_storage::Result;
 use sterna_storage::directory::Page;
@@ -24,8 +24,8 @@ impl SearchText {
 }
 
 /// Returns a page of the items that `is_selected` accepts. `read` returns a page of unfiltered items, given
-/// `after` and a limit. `cursor` returns the value of `after` that continues behind an item. The page ends
-/// early after many items that are not selected.
+/// `after` and a limit. `cursor` returns the value of `after` that continues the list after a given item. The
+/// page ends early if many items were read that are not selected.
 pub(super) async fn select<T, F>(
     (mut after, limit): (Option<String>, Option<usize>),
     read: impl Fn(Option<String>, usize) -> F,

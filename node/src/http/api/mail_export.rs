@@ -1,4 +1,4 @@
-//! Handler that returns the messages of a mailbox with their text.
+//! Handler that exports the messages of a mailbox, including their full text.
 
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ pub(super) fn response(
         let admin = admin.clone();
         async move { Ok(message(&admin, &record).await) }
     });
-    // An error here ends the response early, which the client notices.
+    // If an error occurs while streaming, the response is cut off, and the client notices that.
     let octets = messages.try_flatten();
     let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
     Messages((headers, Body::from_stream(octets)).into_response())

@@ -1,4 +1,5 @@
-//! Handlers that import messages of other mail servers into an account. All of them can be repeated.
+//! Handlers that import messages from other mail servers into an account. All of these requests can safely be
+//! repeated.
 
 use axum::Json;
 use axum::body::Body;
@@ -21,13 +22,13 @@ use crate::http::types::{
 };
 use crate::limits;
 
-/// A message of a request.
+/// A message that was received in an import request.
 struct ReceivedMessage {
     head: ImportedMessageView,
     text: Bytes,
 }
 
-/// Returns how much fits into the account.
+/// Returns the limits on what can be imported into the account.
 pub(in crate::http) async fn target(
     admin: Context,
     address: ApiPath<Address>,
@@ -50,7 +51,7 @@ async fn quota(admin: &ApiState, account: &Account) -> ApiResult<Quota> {
     Ok(Quota { account_octets: account.quota_octets, domain_octets })
 }
 
-/// Returns which messages the account has imported.
+/// Returns which of the given messages have already been imported into the account.
 pub(in crate::http) async fn lookup(
     admin: Context,
     address: ApiPath<Address>,
@@ -64,7 +65,7 @@ pub(in crate::http) async fn lookup(
     }))
 }
 
-/// Forgets what the account has imported.
+/// Deletes the record of which messages have been imported into the account.
 pub(in crate::http) async fn forget(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&admin, &address.0).await?;
     admin.mail.forget_imports(account.id).await?;
@@ -72,7 +73,7 @@ pub(in crate::http) async fn forget(admin: Context, address: ApiPath<Address>) -
     Ok(Json(Empty {}))
 }
 
-/// Stores the messages of the request that the account has not imported before.
+/// Stores those messages of the request that have not been imported into the account before.
 pub(in crate::http) async fn messages(
     admin: Context,
     path: ApiPath<(Address, u64)>,
@@ -177,7 +178,7 @@ async fn prepare(
     Ok((Some(imported), None))
 }
 
-/// Checks that IMAP can return the text as it is.
+/// Checks that IMAP can return the message text unchanged.
 fn check_text(text: &[u8], message_octets: u64) -> ApiResult<()> {
     if text.len() as u64 > message_octets {
         let message = format!("{} octets, more than smtp.message_octets = {message_octets}", text.len());

@@ -19,7 +19,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Creates a mailbox and subscribes its name. Can be repeated.
+/// Creates a mailbox and subscribes to it. The request can safely be repeated.
 pub(in crate::http) async fn create(
     admin: Context,
     address: ApiPath<Address>,

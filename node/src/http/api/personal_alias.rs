@@ -16,7 +16,7 @@ use crate::http::types::{
 };
 use crate::limits;
 
-/// Letters and digits that people do not confuse.
+/// Letters and digits that are not easily mistaken for one another.
 const SYMBOLS: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
 /// Length of the random part of an address: about 40 bits.
 const RANDOM_SYMBOLS: usize = 8;

@@ -21,7 +21,7 @@ pub(super) async fn page_of(queue: &Queue, query: PageQuery) -> ApiResult<Json<P
     let after = query.after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let limit = query.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).max(1);
     let listed = queue.list(after, limit).await?;
-    // A page may end early if its entries are long, so only an empty page is the last.
+    // A page may end early if its entries are long, so only an empty page shows that the end is reached.
     let next = listed.last().map(|last| last.entry.id.to_string());
     let people = DisplayClock::of(queue);
     Ok(Json(Page { items: listed.iter().map(|one| view(one, people)).collect(), next }))
@@ -36,7 +36,7 @@ pub(in crate::http) async fn show(
     Ok(Json(view(&admin.queue.entry(id).await?, DisplayClock::of(&admin.queue))))
 }
 
-/// Reads the id of a message that the caller may see.
+/// Parses a queue id, and checks that the caller may see that message.
 async fn parsed(admin: &ApiState, caller: &Caller, id: &str) -> ApiResult<QueueId> {
     let id: QueueId = id.parse()?;
     if !caller.is_server_admin() && !is_visible(admin, caller, &admin.queue.entry(id).await?).await? {
@@ -45,7 +45,8 @@ async fn parsed(admin: &ApiState, caller: &Caller, id: &str) -> ApiResult<QueueI
     Ok(id)
 }
 
-/// Returns whether the caller may see a queued message. Administrators of domains see what their domains send.
+/// Returns whether the caller may see a queued message. Administrators of domains see the messages that their
+/// domains send.
 pub(super) async fn is_visible(admin: &ApiState, caller: &Caller, listed: &ListedEntry) -> Result<bool> {
     if caller.is_server_admin() {
         return Ok(true);
@@ -125,7 +126,7 @@ pub(in crate::http) enum Action {
     Cancel,
 }
 
-/// Acts on a message, and records that in the message trace.
+/// Applies the action to a message, and records the action in the message trace.
 pub(super) async fn carry_out(admin: &ApiState, action: Action, id: QueueId) -> Result<()> {
     let queue = &admin.queue;
     let step = match action {

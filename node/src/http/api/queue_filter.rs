@@ -27,7 +27,7 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{Page, QueueActionResult, QueueQuery, QueueView};
 use crate::limits;
 
-/// Lists the selected messages. A page ends early after many that were not selected.
+/// Lists the selected messages. A page ends early if many messages were read that are not selected.
 pub(in crate::http) async fn list(
     admin: Context,
     caller: Caller,
@@ -126,7 +126,7 @@ fn change_selected(
     }))
 }
 
-/// Returns the next messages that may match; none after the last one.
+/// Returns the next batch of messages that may match. The batch is empty at the end of the queue.
 async fn candidates(
     admin: &ApiState,
     query: &QueueQuery,
@@ -143,7 +143,8 @@ async fn candidates(
     }
 }
 
-/// Replaces the recipients of a message that the query selects, and records that in the message trace.
+/// Replaces those recipients of a message that the query selects, and records the change in the message
+/// trace.
 async fn redirect_one(
     admin: &ApiState,
     query: &QueueQuery,
@@ -170,9 +171,9 @@ async fn redirect_one(
     Ok(())
 }
 
-/// Applies the change to one message, and returns whether the message was changed. It is not changed if it
-/// has been delivered meanwhile, if a held message is to be retried, or if an active message is to be
-/// redirected.
+/// Applies the change to one message, and returns whether the message was changed. Nothing changes if the
+/// message has been delivered meanwhile. A message on hold is not retried, and a message that is being
+/// delivered is not redirected.
 async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
     let changed = match change {
         Change::Action(action) => queue::carry_out(admin, *action, id).await,
@@ -185,7 +186,8 @@ async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: Qu
     }
 }
 
-/// Returns whether a message matches everything that is given. Recipients that are finished do not count.
+/// Returns whether a message matches all criteria in the query. Recipients for which delivery has finished
+/// are ignored.
 fn selects(query: &QueueQuery, listed: &ListedEntry, now: Timestamp) -> bool {
     let entry = &listed.entry;
     let is_old =
@@ -226,7 +228,7 @@ fn has_recipient(query: &QueueQuery, recipient: &Recipient) -> bool {
         && query.error.as_deref().is_none_or(has_error)
 }
 
-/// Returns whether the address is the wanted one, or in the wanted domain. `<>` is the null sender.
+/// Returns whether `address` equals `wanted`, or is in the domain `wanted`. `<>` is the null sender.
 fn is_address(address: &str, wanted: &str) -> bool {
     let (address, wanted) = (address.to_lowercase(), wanted.to_lowercase());
     match wanted.trim_start_matches('@') {

@@ -52,7 +52,7 @@ pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResu
     }))
 }
 
-/// Rehearses a promotion. Changes nothing.
+/// Performs a dry run of promoting this region to the primary region. Changes nothing.
 pub(in crate::http) async fn drill(State(state): State<RegionState>) -> ApiResult<Json<DrillView>> {
     let cluster = state.cluster.as_ref();
     let standby = cluster.and_then(|cluster| Some((cluster, cluster.standby()?)));

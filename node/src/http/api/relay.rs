@@ -8,7 +8,8 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::state::ApiState;
 use crate::http::types::RelayTarget;
 
-/// Returns where a domain relays its mail. Rejects this installation itself, which would be a mail loop.
+/// Returns where a domain relays its mail. Rejects this installation itself as the target, because that would
+/// be a mail loop.
 pub(super) async fn relay(
     admin: &ApiState,
     target: RelayTarget,

@@ -1,4 +1,4 @@
-//! Handlers for reports of other mail systems.
+//! Handlers for the reports received from other mail systems.
 
 use std::time::Duration;
 

@@ -39,7 +39,7 @@ pub(in crate::http) async fn show(admin: Context, address: ApiPath<Address>) -> 
     Ok(Json(RoleView::new(&admin.directory, &role).await?))
 }
 
-/// Replaces the role of an account. Callers cannot grant more than they have.
+/// Replaces the role of an account. Callers cannot grant more rights than they have themselves.
 pub(in crate::http) async fn update(
     admin: Context,
     caller: Caller,

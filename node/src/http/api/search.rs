@@ -1,4 +1,4 @@
-//! Handlers for the index for full-text search.
+//! Handlers for the full-text search index.
 
 use axum::Json;
 use sterna_storage::mailstore::IndexPart;
@@ -13,13 +13,13 @@ use crate::http::types::{Empty, IndexingView, MailboxIndexView, Page};
 /// Maximum number of mailboxes that are counted.
 const COUNTED: usize = 10_000;
 
-/// Returns how many mailboxes wait to be indexed.
+/// Returns how many mailboxes are waiting to be indexed.
 pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<IndexingView>> {
     let due = admin.mail.due_for_indexing(COUNTED, false).await?;
     Ok(Json(IndexingView { due_mailboxes: due.len() as u64 }))
 }
 
-/// Returns the index of each mailbox of an account.
+/// Returns the state of the index of each mailbox of an account.
 pub(in crate::http) async fn list(
     admin: Context,
     address: ApiPath<Address>,
@@ -40,14 +40,14 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Removes the index of an account; it is then rebuilt.
+/// Removes the index of an account, which causes the index to be rebuilt.
 pub(in crate::http) async fn rebuild(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&admin, &address.0).await?;
     admin.mail.rebuild_index(Some(account.id)).await?;
     Ok(Json(Empty {}))
 }
 
-/// Removes the index of all accounts; it is then rebuilt.
+/// Removes the indexes of all accounts, which causes them to be rebuilt.
 pub(in crate::http) async fn rebuild_all(admin: Context) -> ApiResult<Json<Empty>> {
     admin.mail.rebuild_index(None).await?;
     Ok(Json(Empty {}))

@@ -32,7 +32,8 @@ pub(in crate::http) async fn show(
     }))
 }
 
-/// Creates a secret. It has no effect until a code confirms it.
+/// Creates a secret for an authenticator app. The secret has no effect until the user confirms it with a
+/// code.
 pub(in crate::http) async fn create(
     admin: Context,
     address: ApiPath<Address>,
@@ -63,8 +64,9 @@ pub(in crate::http) async fn confirm(
     Ok(Json(RecoveryCodesReply { recovery_codes }))
 }
 
-/// Removes the second factor. The account itself must give a code, so that another person cannot remove it at
-/// an unattended browser. An administrator needs no code, and can remove it after the loss of a phone.
+/// Removes the second factor. The account itself must give a code, so that another person cannot remove the
+/// factor at an unattended browser. An administrator needs no code, and can therefore remove the factor for a
+/// user with a lost phone.
 pub(in crate::http) async fn remove(
     admin: Context,
     caller: Caller,

@@ -22,7 +22,7 @@ use crate::http::session::{self, removed_cookie};
 use crate::http::state::{ApiState, Context, Entrance};
 use crate::http::types::{Empty, LoginView, RoleView, SessionView};
 
-/// Checks the password, and sets the session cookie. Failures count as in all other protocols.
+/// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
 pub(in crate::http) async fn login(
     admin: Context,
     Extension(entrance): Extension<Entrance>,

@@ -31,7 +31,7 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Creates a token. Only this response contains it.
+/// Creates a token. This response is the only place where the token is ever shown.
 pub(in crate::http) async fn create(
     admin: Context,
     caller: Caller,

@@ -25,8 +25,8 @@ pub(in crate::http) async fn search(
     let TraceQuery { sender, recipient, message_id, since, until, after, limit } = query.0;
     let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
     let address = |text: String| text.trim().trim_start_matches('@').to_owned();
-    // An account without a role sees only its own mail, so its search without any term defaults to the mail
-    // that it received.
+    // An account without a role sees only its own mail. If it searches without any term, the search returns
+    // the mail that the account has received.
     let has_term = sender.is_some() || recipient.is_some() || message_id.is_some();
     let own = caller.signed_in().filter(|_| !caller.is_admin() && !has_term);
     let recipient = recipient.or_else(|| own.map(|signed_in| signed_in.account.address.to_string()));
@@ -91,7 +91,7 @@ impl<'m> FolderNames<'m> {
         Self { mail, known: HashMap::new() }
     }
 
-    /// Returns the present name of a mailbox.
+    /// Returns the current name of a mailbox.
     async fn name(&mut self, account: AccountId, mailbox: MailboxId) -> Result<String, Error> {
         if !self.known.contains_key(&account) {
             let mailboxes = match self.mail.mailboxes(account).await {

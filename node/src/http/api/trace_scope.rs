@@ -1,5 +1,5 @@
-//! Hides what a caller may not see of a message's trace: administrators of domains see what concerns their domains,
-//! other accounts what concerns themselves.
+//! Hides the parts of a message's trace that the caller may not see. Administrators of domains see the parts
+//! that concern their domains. Other accounts see only the parts that concern them.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ use crate::http::types::{TraceStepView, TraceView};
 pub(super) struct TraceScope<'a> {
     admin: &'a ApiState,
     caller: &'a Caller,
-    /// Addresses that were looked up before.
+    /// Cached results of `includes`, by address.
     known: HashMap<String, bool>,
 }
 
@@ -54,7 +54,7 @@ impl<'a> TraceScope<'a> {
         Ok(concerns.then_some(TraceView { id, created, steps: shown }))
     }
 
-    /// Removes the recipients that the caller may not see. Returns whether any is left.
+    /// Removes the recipients that the caller may not see. Returns whether any recipient is left.
     async fn keep_recipients(&mut self, step: &mut TraceStepView) -> Result<bool> {
         let Some(recipients) = step.details.remove("recipients") else { return Ok(false) };
         let mut left = Vec::new();

@@ -1,4 +1,4 @@
-//! What the arguments and the result of a handler say about its route.
+//! Derives the description of a route from the argument types and the result type of its handler.
 
 use axum::Json;
 use axum::body::Body;
@@ -18,7 +18,7 @@ use crate::http::reply::{Created, Lines, Messages};
 use crate::http::types::ProgressLine;
 use crate::http::types::text_schemas::{AddressText, DomainText, QueueActionText};
 
-/// The description of a route, as far as its handler is known.
+/// The part of a route's description that is derived from its handler.
 #[derive(Default)]
 pub(in crate::http) struct Operation {
     /// Schemas of the parameters in the path, in their order.
@@ -27,9 +27,9 @@ pub(in crate::http) struct Operation {
     pub(super) parameters: Vec<Value>,
     /// Body of the request.
     pub(super) request: Option<Value>,
-    /// Status of success, and its content by media type.
+    /// Status code of a successful response, and the response's content by media type.
     pub(super) response: Option<(u16, Value)>,
-    /// Whether that response has an `ETag`.
+    /// Whether a successful response has an `ETag`.
     pub(super) is_tagged: bool,
 }
 
@@ -38,7 +38,7 @@ pub(in crate::http) type Description = fn(&mut SchemaGenerator) -> Operation;
 
 /// An argument of a handler.
 pub(in crate::http) trait Argument {
-    /// Adds what the argument takes from the request; by default nothing.
+    /// Adds to the description the parts of the request that this argument reads. By default it adds nothing.
     fn describe(_: &mut SchemaGenerator, _: &mut Operation) {}
 }
 
@@ -49,7 +49,7 @@ impl Argument for HeaderMap {}
 
 impl Argument for Body {
     fn describe(_: &mut SchemaGenerator, operation: &mut Operation) {
-        // An empty body is a request with no messages.
+        // The body is optional, because an empty body is a valid request with no messages.
         operation.request = Some(json!({ "content": { "application/octet-stream": {} } }));
     }
 }
@@ -98,7 +98,7 @@ impl<T: PathParameters> Argument for ApiPath<T> {
     }
 }
 
-/// What a handler takes from the path.
+/// The parameters that a handler reads from the path.
 pub(in crate::http) trait PathParameters {
     /// Returns a schema for each parameter.
     fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema>;
@@ -130,10 +130,10 @@ impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {
 
 /// The result of a handler.
 pub(in crate::http) trait Answer {
-    /// Whether it has an `ETag`.
+    /// Whether the response has an `ETag`.
     const IS_TAGGED: bool = false;
 
-    /// Returns the status of success, and its content by media type.
+    /// Returns the status code of a successful response, and the response's content by media type.
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value);
 }
 
@@ -196,7 +196,7 @@ fn content<T: JsonSchema>(generator: &mut SchemaGenerator) -> Value {
     json!({ "application/json": { "schema": generator.subschema_for::<T>() } })
 }
 
-/// A handler with described arguments and result.
+/// A handler for which all arguments and the result can be described.
 pub(in crate::http) trait Described<Arguments> {
     /// Describes the handler.
     fn describe(generator: &mut SchemaGenerator) -> Operation;

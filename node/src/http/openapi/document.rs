@@ -54,7 +54,8 @@ pub(in crate::http) fn document() -> Value {
     document
 }
 
-/// Adds the range of each integer type, which JSON numbers do not have by themselves.
+/// Adds the minimum and maximum to the schema of each integer type, because JSON numbers have no range of
+/// their own.
 fn limit_integers(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(limit_integers),
@@ -104,7 +105,7 @@ fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
     operation
 }
 
-/// Returns a name for generated clients: `patch_accounts_address`.
+/// Returns the operation id, which generated clients use as a name, for example `patch_accounts_address`.
 fn id(route: &Route) -> String {
     let words = route.path.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty());
     let method = route.method.as_str().to_lowercase();

@@ -1,7 +1,8 @@
-//! The description of the API in OpenAPI 3.1. It is derived from the types of the handlers, so that it cannot differ
-//! from them.
+//! The description of the API in OpenAPI 3.1. It is derived from the types of the handlers, so that it always
+//! matches the handlers.
 //!
-//! Reading order: `describe` (what arguments and results say), `document`.
+//! Reading order: `describe` (describes one route from its handler's types), `document` (combines all
+//! routes).
 
 pub(in crate::http) mod describe;
 mod document;

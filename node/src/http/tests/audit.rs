@@ -100,7 +100,8 @@ async fn owner_manages_group() {
     );
 }
 
-/// Returns the present code of an authenticator app with this secret, from another implementation.
+/// Returns the current code of an authenticator app with this secret. The code is computed independently of
+/// the server's implementation.
 fn app_code(secret: &str) -> String {
     let script = "import base64,hmac,struct,sys,time\n\
         key=base64.b32decode(sys.argv[1]+'='*(-len(sys.argv[1])%8))\n\
@@ -156,7 +157,7 @@ async fn codes_work_once_and_lock_after_failures() {
     server.ok(Method::DELETE, path, Value::Null).await;
     assert_eq!((login(Value::Null).await.0, verify().await), (201, Ok(())));
 
-    // A domain requires it.
+    // The domain requires a second factor.
     server.ok(Method::PATCH, "/domains/a.example", json!({ "needs_second_factor": true })).await;
     let user = server.log_in("user@a.example").await;
     let (_, session) = server.call_as(&user, Method::GET, "/session", Value::Null).await;

@@ -1,4 +1,4 @@
-//! Tricks with paths, deeply nested JSON, malformed tokens and forged requests.
+//! Tests with path traversal, deeply nested JSON, malformed tokens and forged requests.
 
 use super::*;
 use crate::http::routes::{self, Route};

@@ -1,4 +1,4 @@
-//! The right to open the mail of others.
+//! Tests of the right to access the mail of other accounts.
 
 use super::roles::PASSWORD;
 use super::*;
@@ -53,8 +53,8 @@ async fn owner_sees_each_use_of_right() {
     let server = Server::with_roles().await;
     server.ok(Method::POST, "/alias-domains", json!({ "name": "old.example", "target": "a.example" })).await;
     let (admin, user) = (server.log_in("admin@a.example").await, server.log_in("user@a.example").await);
-    // The use of the right is recorded even if the request has a domain alias in its path, or another media
-    // type.
+    // The use of the right is recorded even if the request has a domain alias in its path, or a media type
+    // other than `application/json`.
     let headers =
         [("Cookie", &*admin.cookie), ("X-CSRF-Token", &*admin.csrf), ("Content-Type", "application/x+json")];
     let change = json!({ "temporary_password": PASSWORD }).to_string();

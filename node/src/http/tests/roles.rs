@@ -68,7 +68,7 @@ impl Server {
     }
 }
 
-/// Routes that an account without a role may use, here for `user@a.example`.
+/// Routes that an account without a role may use. The test calls them for `user@a.example`.
 const OWN: &[&str] = &[
     "GET /session",
     "DELETE /session",
@@ -124,7 +124,7 @@ const PRIVATE: &[&str] = &[
     "POST /accounts/{address}/deleted/{mailbox}/restore",
 ];
 
-/// Routes that administrators of a domain may use besides, for that domain.
+/// Additional routes that administrators of a domain may use for that domain.
 const DOMAIN: &[&str] = &[
     "GET /domains",
     "GET /domains/{name}",
@@ -364,7 +364,7 @@ async fn domain_administrator_stays_in_own_domain() {
     refused(call(Method::POST, "/aliases", alias("into@a.example", "other@b.example")).await);
     refused(call(Method::POST, "/aliases", alias("from@b.example", "user@a.example")).await);
     refused(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await);
-    // What an administrator of the server has set may stay.
+    // A target that an administrator of the server has set may stay.
     server.ok(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await;
     done(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example", "user@a.example"])).await);
     let user = "/accounts/user@a.example";
@@ -391,7 +391,8 @@ async fn domain_administrator_stays_in_own_domain() {
     refused(call(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await);
     refused(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["b.example"] })).await);
     done(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["a.example"] })).await);
-    // An account with more rights in the same domain must not be taken over.
+    // An administrator of a domain must not be able to take over an account of that domain that has more
+    // rights.
     server.ok(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await;
     refused(call(Method::PATCH, user, json!({ "password": "a new password" })).await);
     refused(call(Method::DELETE, user, Value::Null).await);

@@ -1,5 +1,5 @@
-//! Finds the mailbox that a command names, and checks the user's rights on it (RFC 4314 §4). Every command that names a
-//! mailbox or works on the open one goes through here.
+//! Finds the mailbox that a command names, and checks the user's rights on it (RFC 4314 §4). Every command
+//! that names a mailbox or works on the open mailbox uses this module.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::imap::session::selected::write_permanent_flags;
 pub(super) struct FoundMailbox {
     pub(super) path: MailboxPath,
     pub(super) mailbox: Mailbox,
-    /// The user's rights on it.
+    /// The user's rights on the mailbox.
     pub(super) rights: Rights,
 }
 
@@ -148,7 +148,7 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Returns an account, which can be the user's own or another one.
+    /// Returns an account, which may be the user's own account or that of another user.
     pub(super) async fn account_by_id(&self, account: AccountId) -> Result<Arc<Account>> {
         if account == self.user() {
             return Ok(Arc::clone(self.session.account()));

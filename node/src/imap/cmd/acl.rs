@@ -1,6 +1,6 @@
 //! SETACL, DELETEACL, GETACL, LISTRIGHTS and MYRIGHTS (RFC 4314 §3). An identifier is an address or `anyone`,
-//! which means all accounts of the owner's domain. An entry with `-` before the identifier takes rights away.
-//! The owner always has all rights.
+//! which means all accounts of the owner's domain. An entry with `-` before the identifier denies the listed
+//! rights. The owner always has all rights.
 
 use std::fmt;
 
@@ -77,7 +77,7 @@ fn rights_change(text: &str) -> Result<RightsChange, StatusResponse> {
     })
 }
 
-/// Returns the users that an identifier names, and whether it takes rights away.
+/// Returns the users that an identifier names, and whether the identifier is negative, which denies rights.
 async fn grantee(call: &CommandContext<'_>, identifier: &str) -> CommandResult<(Grantee, bool)> {
     let (name, is_negative) = match identifier.strip_prefix('-') {
         Some(name) => (name, true),
@@ -170,7 +170,7 @@ fn write_name(call: &mut CommandContext<'_>, response: &str, name: &str) {
     writer::mailbox(call.out.buffer, name, encoding);
 }
 
-/// Writes rights with `c` and `d`, which older clients look for (RFC 4314 §2.1.1).
+/// Writes rights including the obsolete rights `c` and `d`, which older clients look for (RFC 4314 §2.1.1).
 struct WithObsolete(Rights);
 
 impl fmt::Display for WithObsolete {

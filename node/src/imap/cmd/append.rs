@@ -17,12 +17,12 @@ use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::Expunges;
 use crate::imap::session::{State, uid_required};
 
-/// Where the messages go.
+/// The mailbox to which the messages are appended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AppendTarget {
     mailbox: MailboxKey,
     target: own_seen::Target,
-    /// Flags that the user may set there.
+    /// Flags that the user may set in this mailbox.
     flags: FlagMask,
     /// Whether the target is the Sent folder of a shared mailbox.
     is_shared_sent: bool,
@@ -30,8 +30,8 @@ pub(crate) struct AppendTarget {
     replaces: Option<Uid>,
 }
 
-/// Checks whether a message will be accepted, before the client sends it. `staged_octets` is the size of the
-/// command's earlier messages.
+/// Checks whether a message will be accepted, before the client sends the message. `staged_octets` is the
+/// size of the command's earlier messages.
 pub(crate) async fn admit(
     call: &mut CommandContext<'_>,
     head: &AppendArguments,

@@ -17,7 +17,7 @@ use crate::imap::response::{CommandError, CommandResult, StatusResponse};
 /// A message or a part of it that a URL names.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct PartUrl {
-    /// Name of the mailbox; `None` for the open one.
+    /// Name of the mailbox; `None` means the open mailbox.
     mailbox: Option<String>,
     uid_validity: Option<u32>,
     uid: Option<NonZeroU32>,
@@ -33,7 +33,7 @@ pub(crate) struct FoundPart {
 }
 
 impl FoundPart {
-    /// Returns its size.
+    /// Returns the size of the part.
     pub(crate) fn octets(&self) -> u64 {
         let range = match &self.content {
             Content::Absent => 0..0,
@@ -44,7 +44,7 @@ impl FoundPart {
         range.end - range.start
     }
 
-    /// Reads it. The caller has reserved memory for it.
+    /// Appends the part to `message`. The caller has reserved memory for the part.
     pub(crate) async fn read(&self, message: &mut Vec<u8>) -> CommandResult<()> {
         match &self.content {
             Content::Absent => {}
@@ -119,7 +119,8 @@ async fn locate(call: &mut CommandContext<'_>, part: PartUrl) -> CommandResult<O
 }
 
 impl PartUrl {
-    /// Reads `/mailbox;UIDVALIDITY=1/;UID=2/;SECTION=1.2/;PARTIAL=0.1024` (RFC 5092 §11), or the same without a mailbox.
+    /// Parses `/mailbox;UIDVALIDITY=1/;UID=2/;SECTION=1.2/;PARTIAL=0.1024` (RFC 5092 §11), or such a URL
+    /// without a mailbox.
     fn parse(url: &str) -> Option<Self> {
         let (mailbox, parameters) = match url.strip_prefix('/') {
             Some(rest) if !rest.starts_with(';') => rest.split_once("/;")?,
@@ -151,7 +152,7 @@ impl PartUrl {
     }
 }
 
-/// Returns the value of `name=value`. Names ignore case.
+/// Returns the value of a parameter of the form `name=value`. The name is compared case-insensitively.
 fn value_of<'p>(parameter: &'p str, name: &str) -> Option<&'p str> {
     let (found, value) = parameter.split_once('=')?;
     found.eq_ignore_ascii_case(name).then_some(value)

@@ -9,9 +9,9 @@ use crate::imap::response::{CommandResult, StatusResponse};
 /// Closes the mailbox. CLOSE first removes messages marked `\Deleted`, without EXPUNGE responses.
 pub(super) async fn run(call: &mut CommandContext<'_>, expunge: bool) -> CommandResult {
     let selected = call.session.selected();
-    // Without the right to expunge, CLOSE only closes (RFC 4314 §4).
+    // Without the right to expunge, CLOSE only closes the mailbox (RFC 4314 §4).
     if expunge && !selected.read_only && selected.rights.contains(Rights::EXPUNGE) {
-        // Other sessions may have marked messages since the last response.
+        // Other sessions may have marked messages as `\Deleted` since this session's last response.
         let view = call.session.selected().view.clone();
         match view.refresh().await {
             Ok(current) if current.deleted() > 0 => {

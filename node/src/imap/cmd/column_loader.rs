@@ -17,8 +17,8 @@ use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
-/// Extending a cached column copies it. A command therefore extends it only if the command needs at least
-/// 1/`MIN_SHARE` as many messages as the column contains.
+/// A cached column must be copied to be extended. A command therefore extends it only if the number of
+/// messages that the command needs is at least 1/`MIN_SHARE` of the number in the column.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.
@@ -38,7 +38,7 @@ pub(super) struct ColumnLoader<'c> {
     pub(super) coverage: Coverage,
 }
 
-/// A column while messages are added to it.
+/// A column to which messages are being added.
 struct Extension {
     key: ColumnKey,
     base: Arc<Column>,
@@ -95,7 +95,7 @@ impl ColumnLoader<'_> {
         Extension { key, base, added: Column::default(), is_cached }
     }
 
-    /// Returns the messages to read.
+    /// Returns the messages that must be read because a column lacks them.
     fn missing(&self, columns: &[Extension], wanted: &UidSet) -> UidSet {
         let is_useless = |column: &Extension| !column.is_cached || column.is_full();
         if columns.iter().all(|column| column.base.covers(wanted))
@@ -111,7 +111,7 @@ impl ColumnLoader<'_> {
             .collect()
     }
 
-    /// Adds each message that still exists to the columns that lack it.
+    /// Adds each message to the columns that lack it. Skips messages that no longer exist.
     async fn add(
         &self,
         columns: &mut [Extension],
@@ -136,7 +136,7 @@ impl ColumnLoader<'_> {
             tokio::task::consume_budget().await;
             parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
         }
-        // Summaries of older releases lack the references: read them from the header.
+        // Summaries of older releases lack the references, so they are read from the header.
         let needs_references = columns.iter().any(|column| column.key.kind == ColumnKind::Thread);
         let is_old = |summary: &Summary<'_>| needs_references && summary.references.is_none();
         let old = parsed.iter().filter(|(_, _, summary)| summary.as_ref().is_some_and(is_old));
@@ -204,7 +204,7 @@ pub(super) async fn grow(held: &mut Reservation, octets: usize) -> CommandResult
         .map_err(|_| StatusResponse::short_of_memory())?)
 }
 
-/// Runs `compute`: directly for few messages, in the blocking pool for many.
+/// Runs `compute` on the current task if there are few messages, and in the blocking pool if there are many.
 pub(super) async fn offloaded<T: Send + 'static>(
     messages: usize,
     compute: impl FnOnce() -> T + Send + 'static,

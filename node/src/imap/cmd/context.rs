@@ -53,8 +53,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// As [`Self::refresh_and_send`], after a completed change: a storage error is logged and not returned,
-    /// because the command itself has succeeded.
+    /// As [`Self::refresh_and_send`], for use after a completed change. A storage error is logged and not
+    /// returned, because the command itself has succeeded.
     pub(crate) async fn try_refresh_and_send(&mut self, expunges: Expunges) -> CommandResult<()> {
         match self.refresh_and_send(expunges).await {
             Err(CommandError::Refused(status)) => {
@@ -140,8 +140,8 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Finds out which messages below `uid_next` are recent in this session. After EXAMINE, the messages stay
-    /// recent for other sessions.
+    /// Determines which messages below `uid_next` are recent in this session. After EXAMINE, the messages
+    /// stay recent for other sessions.
     pub(crate) async fn claim_recent(&mut self, uid_next: u32) {
         if self.session.enabled.rev2 {
             return;
@@ -177,8 +177,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Whether a QRESYNC client has seen a MODSEQ higher than that of an expunge that it was not notified of
-    /// yet.
+    /// Whether a QRESYNC client has already seen a MODSEQ that is higher than the MODSEQ of an expunge not
+    /// yet reported to it.
     pub(crate) fn is_behind(&self) -> bool {
         let is_behind = |selected: &Selected| selected.complete_modseq < selected.client_view.highest_modseq;
         self.session.enabled.qresync && self.session.selected.as_deref().is_some_and(is_behind)

@@ -43,8 +43,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, arguments: Arguments) -> 
     own_seen::prepare(call, target).await?;
     let mut flags = found.rights.flags();
     if has_own_seen && from.account != found.path.account {
-        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because it
-        // may record what another user has seen. The user's own flags are set below.
+        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because the
+        // flag may record what another user has read. The user's own flags are set below.
         flags = own_seen::without_seen(flags);
     }
     let target_key = found.key();
@@ -55,7 +55,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, arguments: Arguments) -> 
         false => store.copy_to(from, to, &uids).await?,
     };
     if copied.target.is_empty() && !arguments.uid && !uids.is_empty() {
-        // RFC 2180 §4.4.1, RFC 5530: sequence numbers of expunged messages that the client still knows.
+        // RFC 2180 §4.4.1, RFC 5530: the client has given sequence numbers of messages that are expunged but
+        // still in its view.
         return Ok(StatusResponse::no("EXPUNGEISSUED", "The messages are gone"));
     }
     if copied.target.is_empty() {
@@ -92,7 +93,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, arguments: Arguments) -> 
     Ok(call.after_expunge(done))
 }
 
-/// Formats a uid-set in the given order: the two sets of COPYUID correspond element by element.
+/// Formats a uid-set in the given order, because the two sets of COPYUID correspond element by element.
 pub(super) fn sequences(uids: &[Uid]) -> String {
     let mut text = String::new();
     let mut rest = uids;

@@ -1,4 +1,4 @@
-//! CREATE (RFC 9051 §6.3.4), with a special use (RFC 6154 §3).
+//! CREATE (RFC 9051 §6.3.4), optionally with a special-use attribute (RFC 6154 §3).
 
 use sterna_storage::mailstore::{Rights, SpecialUse};
 

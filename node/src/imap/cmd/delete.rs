@@ -6,7 +6,7 @@ use super::access::is_open;
 use super::context::CommandContext;
 use crate::imap::response::{CommandResult, StatusResponse};
 
-/// Deletes the mailbox with its messages. If it is open in this session, it is closed first.
+/// Deletes the mailbox with its messages. If the mailbox is open in this session, it is closed first.
 pub(super) async fn run(call: &mut CommandContext<'_>, raw: &[u8]) -> CommandResult {
     let path = call.existing_path(raw).await?;
     call.check_rights(&path, Rights::DELETE_MAILBOX).await?;

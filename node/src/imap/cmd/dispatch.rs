@@ -1,4 +1,4 @@
-//! Runs each command by calling its module.
+//! Dispatches each command to the module that implements it.
 
 use super::context::CommandContext;
 use super::{
@@ -31,8 +31,9 @@ pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> Comm
     outcome
 }
 
-/// Returns which updates of the mailbox are sent after the command; `None` sends none. UID commands could
-/// report EXPUNGE (RFC 9051 §7.5.1), but pipelining clients rely on getting no EXPUNGE there.
+/// Returns which updates of the mailbox are sent after the command; `None` means that no updates are sent.
+/// RFC 9051 §7.5.1 allows EXPUNGE responses to UID commands, but they are not sent, because pipelining
+/// clients do not expect them.
 fn updates_after(command: &Command) -> Option<Expunges> {
     match command {
         // These commands send the updates themselves, or change the open mailbox.

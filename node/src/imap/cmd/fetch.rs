@@ -32,8 +32,8 @@ struct Plan {
 }
 
 impl Plan {
-    /// Adds the implied items: UID for UID FETCH; MODSEQ with CHANGEDSINCE, and beside FLAGS once CONDSTORE
-    /// is enabled.
+    /// Creates the plan and adds the implied items. UID FETCH implies UID, and CHANGEDSINCE implies MODSEQ.
+    /// Once CONDSTORE is enabled, FLAGS implies MODSEQ too.
     fn new(fetch: &Fetch, enabled: Enabled, keeps_unseen: bool) -> Self {
         let mut items: Vec<FetchItem> = Vec::with_capacity(fetch.items.len() + 2);
         // UIDFETCH responses begin with the UID.
@@ -67,7 +67,7 @@ impl Plan {
     }
 }
 
-/// Whether returning the item sets `\Seen`, if the user may change it.
+/// Whether returning the item sets `\Seen`, if the user may change that flag.
 fn sets_seen(item: &FetchItem) -> bool {
     matches!(item, FetchItem::Section { peek: false, .. } | FetchItem::Binary { peek: false, .. })
 }
@@ -167,7 +167,7 @@ async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) ->
     Ok(())
 }
 
-/// Writes an item that the view contains.
+/// Writes an item that can be answered from the view.
 fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, is_recent: bool) {
     match item {
         FetchItem::Uid => {
@@ -183,7 +183,7 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
             writer::number(out, message.modseq.0);
             out.push(b')');
         }
-        // Messages belong to no stored thread (RFC 8474 §5.2).
+        // THREADID is NIL because threads are not stored (RFC 8474 §5.2).
         FetchItem::ThreadId => out.extend_from_slice(b"THREADID NIL"),
         _ => {}
     }
@@ -249,7 +249,7 @@ struct FetchResponse<'a> {
 
 /// What was written for a message.
 struct WriteResult {
-    /// Whether it includes text that sets `\Seen`.
+    /// Whether the response includes message text, so that `\Seen` must be set.
     text: bool,
     /// Why an item was left out.
     refused: Option<StatusResponse>,
@@ -277,7 +277,7 @@ struct MessageData<'a> {
 }
 
 impl FetchResponse<'_> {
-    /// Does all reads that can fail first, then writes the response.
+    /// First does all reads that can fail, and only then writes the response.
     async fn write(
         &self,
         call: &mut CommandContext<'_>,
@@ -328,7 +328,8 @@ impl FetchResponse<'_> {
             }
         }
         match separator {
-            // A response has at least one item (RFC 9051 §9 `msg-att`).
+            // A response needs at least one item (RFC 9051 §9 `msg-att`), so a response without items is
+            // dropped.
             "" => call.out.buffer.truncate(start),
             _ => call.out.buffer.extend_from_slice(b")\r\n"),
         }

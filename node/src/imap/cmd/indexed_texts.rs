@@ -35,7 +35,8 @@ impl IndexedTexts {
         Ok(Self(context.store.search_index(mailbox, SEARCHED_TEXT_VERSIONS, &queries, wanted).await?))
     }
 
-    /// Returns for each text whether the message contains it; `None` if the index does not cover the message.
+    /// Returns for each search string whether the message contains that string; `None` if the index does not
+    /// cover the message.
     pub(super) fn of(&self, uid: Uid) -> Option<Vec<bool>> {
         let contain = || self.0.matches.iter().map(|matches| matches.contains(uid)).collect();
         self.0.covered.contains(uid).then(contain)
@@ -46,7 +47,7 @@ impl IndexedTexts {
         self.0.covered.intersection(uids).len() == uids.len()
     }
 
-    /// Adds to `found` the messages for which the view and the index suffice to show a match. Returns the
+    /// Adds to `found` the messages that can be shown to match from the view and the index alone. Returns the
     /// messages that remain undecided.
     pub(super) async fn decide(
         &self,

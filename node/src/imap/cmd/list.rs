@@ -57,7 +57,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, list: List) -> CommandRes
     Ok(StatusResponse::ok("LIST completed"))
 }
 
-/// Compiles the client's patterns, without those that cannot match.
+/// Compiles the client's patterns, and drops patterns that cannot match any name.
 pub(super) fn patterns(reference: &[u8], patterns: &[Vec<u8>], encoding: NameEncoding) -> Vec<Pattern> {
     let Ok(reference) = mailbox_name::decode(reference, encoding) else { return Vec::new() };
     let decoded = patterns.iter().filter(|pattern| !pattern.is_empty());

@@ -6,7 +6,7 @@ use crate::limits;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Pattern {
     text: String,
-    /// Octets that are not wildcards: a matching name has at least as many.
+    /// Number of octets in the pattern that are not wildcards. A matching name is at least this long.
     literals: usize,
 }
 
@@ -60,7 +60,7 @@ impl Pattern {
             return false;
         }
         let (pattern, name) = (self.text.as_bytes(), name.as_bytes());
-        // INBOX is case-insensitive (RFC 9051 §5.1), also before a wildcard: `inbox*`.
+        // INBOX is case-insensitive (RFC 9051 §5.1), even if a wildcard follows, as in `inbox*`.
         let any_case = if name.split(|byte| *byte == b'/').next() == Some(b"INBOX") { 5 } else { 0 };
         // reached[i]: the pattern so far matches the first i octets of the name.
         let mut reached = vec![false; name.len() + 1];

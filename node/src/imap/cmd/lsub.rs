@@ -6,8 +6,8 @@ use super::mailbox_tree::MailboxTree;
 use crate::imap::codec::writer;
 use crate::imap::response::{CommandResult, StatusResponse};
 
-/// Lists subscribed names. A level that is not subscribed itself is listed as `\Noselect` if `%` matches it
-/// but does not reach a subscribed name below it.
+/// Lists subscribed names. If a pattern with `%` matches an unsubscribed parent of a subscribed name, but not
+/// the subscribed name itself, the parent is listed as `\Noselect`.
 pub(super) async fn run(call: &mut CommandContext<'_>, reference: &[u8], pattern: &[u8]) -> CommandResult {
     let encoding = call.session.enabled.names();
     if pattern.is_empty() {

@@ -18,17 +18,17 @@ use crate::limits::IMAP_LIST_STEPS;
 pub(super) struct MailboxNode {
     pub(super) mailbox: Option<Mailbox>,
     pub(super) subscribed: bool,
-    /// Whether a mailbox exists below it.
+    /// Whether a mailbox exists below this name.
     pub(super) has_children: bool,
     /// The account that owns the mailbox, and the user's rights on it.
     pub(super) access: (AccountId, Rights),
-    /// Whether the name is a superior of mailboxes of other accounts. It is not a mailbox itself, unless
-    /// `mailbox` is set.
+    /// Whether the name is a superior of mailboxes of other accounts. Such a name is not a mailbox itself
+    /// unless `mailbox` is set.
     leads_to_others: bool,
 }
 
 impl MailboxNode {
-    /// A name of the user's own account.
+    /// Creates the node for a name in the user's own account.
     fn own(user: AccountId) -> Self {
         let access = (user, Rights::ALL);
         Self { mailbox: None, subscribed: false, has_children: false, access, leads_to_others: false }
@@ -106,7 +106,8 @@ impl MailboxTree {
         let (mut matching, mut steps) = (HashSet::new(), 0);
         for (name, node) in &self.0 {
             // The roots of shared mailboxes, and the levels below them that are not mailboxes, are listed
-            // only for patterns that go level by level. A client that lists with `*` would try to open them.
+            // only for patterns that list one level at a time (`%`). A client that lists with `*` would try
+            // to open them.
             let is_level = node.leads_to_others && node.mailbox.is_none();
             for pattern in patterns.iter().filter(|pattern| !is_level || !pattern.matches_all_levels()) {
                 steps += pattern.steps(name.as_str());

@@ -1,5 +1,5 @@
-//! Loads message records and summaries for FETCH and SEARCH: neighbouring messages with one range read,
-//! others one by one. Batches are limited in messages and octets.
+//! Loads message records and summaries for FETCH and SEARCH: neighbouring messages are loaded with one range
+//! read, other messages one by one. A batch is limited both in the number of messages and in octets.
 
 use std::ops::RangeInclusive;
 use std::pin::pin;
@@ -27,7 +27,7 @@ pub(crate) struct MessageLoader<'c> {
 
 /// Messages close to each other, which are read as one range.
 pub(super) struct UidBatch {
-    /// Ascending, never empty, at most [`limits::IMAP_BATCH_MESSAGES`].
+    /// The UIDs in ascending order: at least one, and at most [`limits::IMAP_BATCH_MESSAGES`].
     pub(super) uids: Vec<Uid>,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct RequiredData {
     pub(super) summaries: bool,
 }
 
-/// Data of one message; `None` if it was not requested or no longer exists.
+/// Data of one message. A field is `None` if it was not requested, or if the message no longer exists.
 pub(crate) struct LoadedMessage {
     pub(crate) uid: Uid,
     pub(crate) record: Option<MessageMetadata>,
@@ -130,8 +130,8 @@ impl MessageLoader<'_> {
         }
     }
 
-    /// Returns the summary of a message. If it was not loaded with the batch, it is read from the store, or
-    /// else computed from the message itself.
+    /// Returns the summary of a message. If the summary was not loaded with the batch, it is read from the
+    /// store, or else computed from the message itself.
     pub(crate) async fn summary(&self, facts: &LoadedMessage) -> CommandResult<Option<LoadedSummary>> {
         if let Some(stored) = facts.summary.clone().filter(|stored| !stored.is_empty()) {
             return Ok(Some(LoadedSummary { octets: stored, _held: None }));
@@ -158,7 +158,8 @@ impl MessageLoader<'_> {
         let message = reader.read_all(prefix..reader.len()).await?;
         let summary = Summary::from_message(&message).encode_whole();
         drop(message);
-        // A slow client can hold this reservation for long: keep only the summary.
+        // A slow client can hold this reservation for a long time, so it is reduced to the size of the
+        // summary.
         held.shrink_to(summary.len());
         Ok(Some(LoadedSummary { octets: summary, _held: Some(held) }))
     }

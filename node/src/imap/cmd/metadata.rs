@@ -12,7 +12,7 @@ use crate::imap::codec::command::{GetMetadata, MetadataDepth, MetadataName};
 use crate::imap::codec::writer;
 use crate::imap::response::{CommandResult, StatusResponse};
 
-/// Annotations need one of these rights (RFC 5464 §3.3).
+/// Access to annotations requires at least one of these rights (RFC 5464 §3.3).
 const ANY_OF: Rights =
     Rights::READ.union(Rights::SEEN).union(Rights::WRITE).union(Rights::INSERT).union(Rights::POST);
 
@@ -93,7 +93,7 @@ pub(super) async fn set(
     }
 }
 
-/// Writes the annotations of a mailbox for LIST (RFC 9590). Those that are not set are NIL.
+/// Writes the annotations of a mailbox for LIST (RFC 9590). Annotations that are not set are written as NIL.
 pub(super) async fn write_listed(
     call: &mut CommandContext<'_>,
     name: &str,
@@ -125,13 +125,13 @@ async fn of_mailbox(call: &CommandContext<'_>, mailbox: MailboxKey) -> CommandRe
 async fn of_server(call: &CommandContext<'_>) -> CommandResult<Vec<MetadataEntry>> {
     let user = call.user();
     let mut entries = call.context.store.metadata(user, None, user).await?;
-    // This address exists in every domain.
+    // The address `postmaster` exists in every domain.
     let value = format!("mailto:postmaster@{}", call.session.account().address.domain()).into_bytes();
     entries.push(MetadataEntry { user: None, name: "/admin".into(), value });
     Ok(entries)
 }
 
-/// Returns whether the entry is the wanted one, or is below it within `depth`.
+/// Returns whether `entry` is the annotation `wanted`, or is at most `depth` levels below `wanted`.
 fn is_below(wanted: &MetadataName, entry: &MetadataEntry, depth: MetadataDepth) -> bool {
     let Some(rest) = entry.name.strip_prefix(&wanted.path) else { return false };
     wanted.is_private == entry.user.is_some()

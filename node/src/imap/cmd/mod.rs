@@ -1,5 +1,5 @@
 //! Runs the commands on the mail store, one file per command. `context` is what every command receives;
-//! `dispatch` calls the right file.
+//! `dispatch` calls the module that implements the command.
 
 mod access;
 mod acl;

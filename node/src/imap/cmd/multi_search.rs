@@ -45,12 +45,12 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: &MultiSearch) ->
         }
         let other = match open_unnoticed(call, found).await {
             Ok(other) => other,
-            // Deleted meanwhile.
+            // The mailbox was deleted in the meantime.
             Err(Error::NotFound(_)) => continue,
             Err(error) => return Err(error.into()),
         };
-        // A search works on the open mailbox, so this mailbox replaces it temporarily. None of the calls
-        // below reports changes of the open mailbox.
+        // A search always works on the session's open mailbox, so `other` temporarily takes the place of that
+        // mailbox. None of the calls below reports changes of the open mailbox.
         let before = call.session.selected.replace(Box::new(other));
         let searched = async {
             let found = search::matching(call, &command.search).await?;
@@ -149,7 +149,7 @@ impl Test {
     }
 }
 
-/// Opens a mailbox without sending a response, and without claiming its `\Recent` messages.
+/// Opens a mailbox without sending a response, and without claiming the mailbox's `\Recent` messages.
 async fn open_unnoticed(call: &CommandContext<'_>, found: FoundMailbox) -> sterna_storage::Result<Selected> {
     let view = call.open_view(&found).await?;
     let known = view.snapshot();
@@ -158,7 +158,7 @@ async fn open_unnoticed(call: &CommandContext<'_>, found: FoundMailbox) -> stern
         path: found.path,
         rights: found.rights,
         acl_revision: 0,
-        // Nothing waits for changes of this mailbox.
+        // The channel is a dummy, because nothing waits for changes of this mailbox.
         updates: watch::channel(0).1,
         view,
         complete_modseq: known.highest_modseq,

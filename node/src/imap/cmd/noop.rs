@@ -4,7 +4,7 @@ use super::context::CommandContext;
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::Expunges;
 
-/// Sends every change that was acknowledged before this command on any node.
+/// Sends every change that any node has acknowledged before this command.
 pub(super) async fn run(call: &mut CommandContext<'_>, done: &'static str) -> CommandResult {
     call.refresh_and_send_wanted(Expunges::Send).await?;
     Ok(StatusResponse::ok(done))

@@ -21,7 +21,7 @@ use crate::imap::session::notify::{Group, KnownAnnotation, KnownMailbox, Notify,
 use crate::imap::session::selected::Expunges;
 use crate::limits;
 
-/// Replaces the requested events.
+/// Replaces the set of events of which the client is notified.
 pub(super) async fn run(call: &mut CommandContext<'_>, request: Option<Box<NotifyRequest>>) -> CommandResult {
     let request = request.map_or_else(NotifyRequest::default, |request| *request);
     if request.has_unknown_events {
@@ -42,9 +42,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, request: Option<Box<Notif
 }
 
 /// Reads the state against which later changes are compared, and sends the status of the mailboxes if the
-/// client requested it.
+/// client requested that status.
 async fn begin(call: &mut CommandContext<'_>, request: NotifyRequest) -> CommandResult<Notify> {
-    // Accumulated changes are sent at once, even if the client wants no further changes.
+    // Changes that have accumulated so far are sent at once, even if the client wants no notifications from
+    // now on.
     call.refresh_and_send(Expunges::Send).await?;
     let mut notify = Notify {
         selected: request.selected,
@@ -125,7 +126,8 @@ async fn read(
             if events.messages {
                 known.counters = match call.context.store.status(mailbox.account, mailbox.mailbox).await {
                     Ok(counters) => Some(counters),
-                    // The mailbox was deleted a moment ago. The next read of the names notices that.
+                    // The mailbox was deleted a moment ago. The deletion is noticed when the names are read
+                    // the next time.
                     Err(Error::NotFound(_)) => continue,
                     Err(error) => return Err(error.into()),
                 };
@@ -156,7 +158,8 @@ fn annotations(entries: &[MetadataEntry]) -> Vec<KnownAnnotation> {
     entries.iter().map(known).collect()
 }
 
-/// Remembers which names the client has changed itself.
+/// Remembers which mailbox names the client has changed itself, so that it is not notified of its own
+/// changes.
 pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<RawName>) {
     for raw in names {
         let name = match raw.is_empty() {
@@ -170,7 +173,7 @@ pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<Ra
     }
 }
 
-/// Returns the names that a command changes, if notifications are requested.
+/// Returns the mailbox names that a command changes, if the client has requested notifications.
 pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec<RawName> {
     if call.session.notify.is_none() {
         return Vec::new();
@@ -186,7 +189,7 @@ pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec
     }
 }
 
-/// Reports the changes of the open mailbox that the client has requested.
+/// Reports those changes of the open mailbox for which the client has requested notifications.
 pub(crate) async fn report_open(call: &mut CommandContext<'_>, expunges: Expunges) -> CommandResult<()> {
     call.update_rights().await?;
     call.refresh_and_send_wanted(expunges).await?;
@@ -217,12 +220,13 @@ pub(crate) async fn send_new(call: &mut CommandContext<'_>) -> CommandResult<()>
     }
 }
 
-/// UIDNEXT of the open mailbox as the client knows it.
+/// Returns the UIDNEXT of the open mailbox as the client knows it.
 fn next_uid(call: &CommandContext<'_>) -> u32 {
     call.session.selected.as_ref().map_or(1, |selected| selected.client_view.uid_next)
 }
 
-/// Reports what has changed in other mailboxes. Reads all of them.
+/// Reads all mailboxes for which the client has requested events, and reports the changes of those that are
+/// not open.
 pub(crate) async fn report_others(call: &mut CommandContext<'_>) -> CommandResult<()> {
     let Some(mut notify) = call.session.notify.take() else { return Ok(()) };
     let reported = compare(call, &mut notify).await;
@@ -308,7 +312,7 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
     Ok(())
 }
 
-/// Writes the names of annotations that differ (RFC 5464 §4.4.2).
+/// Writes the names of annotations that have changed (RFC 5464 §4.4.2).
 fn write_metadata(
     call: &mut CommandContext<'_>,
     mailbox: &str,
@@ -373,7 +377,7 @@ async fn write_status(
         items.push(StatusItem::HighestModSeq);
     }
     match status::respond(call, name.as_str(), mailbox, &items).await {
-        // Deleted meanwhile.
+        // The mailbox was deleted in the meantime.
         Err(CommandError::Refused(_)) => Ok(()),
         written => written,
     }

@@ -1,4 +1,4 @@
-//! Object identifiers (RFC 8474), derived from what is stored.
+//! Object identifiers (RFC 8474). They are computed from stored data, and are not stored themselves.
 
 use std::fmt::Write as _;
 
@@ -6,14 +6,16 @@ pub(super) use sterna_gateway::message::mailbox_id as mailbox;
 use sterna_storage::mailstore::MessageMetadata;
 
 /// Returns the EMAILID. Copies of a message have the same id; messages that differ in any immutable property
-/// have different ids. For example, two recipients share a body, but not the local header in front of it.
+/// have different ids. For example, the copies for two recipients share a body, but have different ids
+/// because their local headers differ.
 pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
     let mut id = String::from("M");
     hex(&mut id, &email_octets(record, local_header));
     id
 }
 
-/// Returns the octets that the EMAILID shows as hexadecimal digits: the id of the body, and a hash of the rest.
+/// Returns the octets that the EMAILID shows as hexadecimal digits: the id of the body, and a hash of the
+/// other immutable properties.
 pub(crate) fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8; 24] {
     let mut hash = blake3::Hasher::new();
     hash.update(&record.internal_date.as_millis().to_be_bytes()).update(local_header);

@@ -36,7 +36,7 @@ pub(super) async fn prepare(call: &CommandContext<'_>, target: Target) -> Comman
     Ok(())
 }
 
-/// Removes `\Seen` from the messages. Returns the positions of those that had it.
+/// Removes `\Seen` from the messages. Returns the positions of the messages that had the flag.
 pub(super) fn take_seen(messages: &mut [NewMessage]) -> Vec<usize> {
     let mut seen = Vec::new();
     for (at, message) in messages.iter_mut().enumerate() {
@@ -48,7 +48,7 @@ pub(super) fn take_seen(messages: &mut [NewMessage]) -> Vec<usize> {
     seen
 }
 
-/// Marks new messages as seen by the user. They are stored already, so an error is only logged.
+/// Marks new messages as seen by the user. The messages are already stored, so an error is only logged.
 pub(super) async fn mark(call: &CommandContext<'_>, target: Target, seen: &UidSet) {
     if seen.is_empty() || !target.rights.contains(Rights::SEEN) {
         return;

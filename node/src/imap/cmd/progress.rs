@@ -1,5 +1,5 @@
-//! Reports the progress of long commands (RFC 9585), so that clients do not give up. If the client has
-//! disconnected, the report fails and ends the command.
+//! Reports the progress of long commands (RFC 9585), so that clients do not time out. If the client has
+//! disconnected, sending the report fails, which ends the command.
 
 use std::time::Instant;
 
@@ -10,7 +10,7 @@ use crate::limits::IMAP_PROGRESS_INTERVAL;
 
 /// Progress of one command.
 pub(super) struct Progress {
-    /// Messages to be processed.
+    /// Total number of messages to process.
     goal: u64,
     done: u64,
     reported: Instant,
@@ -21,7 +21,7 @@ impl Progress {
         Self { goal, done: 0, reported: Instant::now() }
     }
 
-    /// Counts a message, and reports the progress if that is due.
+    /// Counts one processed message, and sends a progress report if one is due.
     pub(super) async fn advance(&mut self, call: &mut CommandContext<'_>) -> CommandResult<()> {
         self.advance_by(call, 1).await
     }

@@ -1,5 +1,6 @@
-//! GETQUOTA and GETQUOTAROOT (RFC 9208). All mailboxes of an account share a quota root. Its name is `""` for
-//! the user's own account; for another account it is the prefix of that account's mailbox names.
+//! GETQUOTA and GETQUOTAROOT (RFC 9208). All mailboxes of an account share a quota root. The root's name is
+//! `""` for the user's own account; for another account the name is the prefix of that account's mailbox
+//! names.
 
 use std::sync::Arc;
 
@@ -19,8 +20,8 @@ pub(super) async fn get(call: &mut CommandContext<'_>, root: &[u8]) -> CommandRe
     Ok(StatusResponse::ok("GETQUOTA completed"))
 }
 
-/// Returns the account that has `root` as the prefix of its mailbox names, if the user may read one of its
-/// mailboxes.
+/// Returns the account that has `root` as the prefix of its mailbox names, if the user may read at least one
+/// of that account's mailboxes.
 async fn owner(call: &CommandContext<'_>, root: &[u8]) -> CommandResult<Arc<Account>> {
     let unknown = || StatusResponse::no("NONEXISTENT", "No such quota root");
     let inbox = [root, b"INBOX"].concat();
@@ -52,12 +53,13 @@ pub(super) async fn get_root(call: &mut CommandContext<'_>, raw: &[u8]) -> Comma
     Ok(StatusResponse::ok("GETQUOTAROOT completed"))
 }
 
-/// Returns the quota root of a mailbox, encoded like its name.
+/// Returns the quota root of a mailbox, encoded like a mailbox name.
 fn root_of(call: &CommandContext<'_>, path: &MailboxPath) -> String {
     mailbox_name::encode(path.prefix(), call.session.enabled.names())
 }
 
-/// Writes usage and limit in units of 1,024 octets. Without a limit the list is empty.
+/// Writes usage and limit in units of 1,024 octets. If the account has no limit, the list of resources is
+/// empty.
 async fn write_quota(call: &mut CommandContext<'_>, root: &[u8], account: &Account) -> CommandResult<()> {
     let limit = match account.quota_octets {
         Some(limit) => {

@@ -6,7 +6,8 @@ use super::context::CommandContext;
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::Expunges;
 
-/// Renames the mailbox and all below it. INBOX itself remains; its messages are moved to the new name.
+/// Renames the mailbox and all mailboxes below it. If INBOX is renamed, its messages move to the new name and
+/// INBOX continues to exist.
 pub(super) async fn run(call: &mut CommandContext<'_>, from: &[u8], to: &[u8]) -> CommandResult {
     let (from, to) = (call.existing_path(from).await?, call.path(to).await?);
     call.check_rights(&from, Rights::DELETE_MAILBOX).await?;

@@ -15,7 +15,7 @@ use crate::imap::response::CommandResult;
 pub(super) async fn run(call: &mut CommandContext<'_>, resync: &Resync) -> CommandResult<()> {
     let known = Arc::clone(&call.session.selected().client_view);
     if known.uid_validity != resync.uid_validity.get() {
-        // The client sees the new UIDVALIDITY and starts afresh.
+        // The client sees that UIDVALIDITY has changed, and discards its cached state.
         return Ok(());
     }
     let uids = resync.known_uids.as_ref().map_or_else(UidSet::all, |set| set.resolve(0));
@@ -67,8 +67,9 @@ pub(super) async fn vanished_since(
     Ok(known.missing(&possible.intersection(uids)))
 }
 
-/// Returns the highest of the client's UIDs that still has the sequence number which the client gave for it;
-/// 0 if there is none. The client knows of all expunged messages up to that UID (RFC 7162 §3.2.5.2).
+/// Compares the client's pairs of sequence number and UID with the mailbox. Returns the UID of the highest
+/// pair that still matches, or 0 if no pair matches. The client knows of all expunged messages up to that UID
+/// (RFC 7162 §3.2.5.2).
 fn last_match(known: &Snapshot, sequences: &UidSet, uids: &UidSet) -> u32 {
     let pairs = sequences.iter().take_while(|sequence| sequence.get() <= known.len()).zip(uids.iter());
     let is_same = |(sequence, uid): &(Uid, Uid)| known.sequence_of(*uid) == Some(sequence.get());

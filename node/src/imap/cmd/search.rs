@@ -38,12 +38,13 @@ pub(super) async fn run(call: &mut CommandContext<'_>, search: &Search) -> Comma
 pub(super) const EVERYTHING: SearchReturn =
     SearchReturn { min: false, max: false, all: true, count: false, save: false, partial: None };
 
-/// Whether the search asks for MODSEQs, which its response then contains.
+/// Whether the search has a MODSEQ key, in which case the response must contain a MODSEQ.
 pub(super) fn is_by_modseq(key: &SearchKey) -> bool {
     key.any(&|key| matches!(key, SearchKey::ModSeq(_)))
 }
 
-/// Returns the matching messages, ascending. With SAVE, a search that fails leaves `$` empty (RFC 5182 §2.1).
+/// Returns the matching messages in ascending order. With SAVE, a search that fails leaves `$` empty
+/// (RFC 5182 §2.1).
 pub(super) async fn matching_or_reset(
     call: &mut CommandContext<'_>,
     search: &Search,
@@ -84,7 +85,7 @@ pub(super) fn prepare(call: &mut CommandContext<'_>, search: &Search) {
     }
 }
 
-/// Returns the matching messages, ascending.
+/// Returns the matching messages in ascending order.
 pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> CommandResult<UidSet> {
     prepare(call, search);
     let charset = search.charset.as_deref().unwrap_or("UTF-8");
@@ -115,7 +116,7 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
     Ok(found)
 }
 
-/// Returns the first and the last match, as requested.
+/// Returns the first match if MIN was requested, and the last match if MAX was requested.
 fn ends(returns: SearchReturn, found: &UidSet) -> Vec<Uid> {
     let first = found.ranges().next().map(|range| *range.start()).filter(|_| returns.min);
     let last = found.ranges().next_back().map(|range| *range.end()).filter(|_| returns.max);
@@ -128,12 +129,12 @@ pub(super) struct SearchResponse<'a> {
     pub(super) known: &'a Snapshot,
     pub(super) uid: bool,
     pub(super) by_modseq: bool,
-    /// Name of the mailbox, if the response contains it.
+    /// Name of the mailbox, if the response must include that name.
     pub(super) mailbox: Option<&'a str>,
 }
 
 impl SearchResponse<'_> {
-    /// Writes `* SEARCH 2 3 6` (RFC 3501 §7.2.5), with the highest MODSEQ if it was searched for.
+    /// Writes `* SEARCH 2 3 6` (RFC 3501 §7.2.5), with the highest MODSEQ if the search has a MODSEQ key.
     async fn plain(&self, call: &mut CommandContext<'_>) -> CommandResult<()> {
         call.out.buffer.extend_from_slice(b"* SEARCH");
         for message in self.known.messages_in(self.found) {
@@ -200,7 +201,7 @@ impl SearchResponse<'_> {
         self.known.messages_in(self.found).filter_map(|message| Uid::new(message.sequence)).collect()
     }
 
-    /// Returns the highest MODSEQ of the returned messages, if MODSEQ was searched for (RFC 4731 §3.2).
+    /// Returns the highest MODSEQ of the returned messages, if the search has a MODSEQ key (RFC 4731 §3.2).
     fn highest(&self, returns: Option<SearchReturn>) -> Option<ModSeq> {
         let modseq = |uid: Uid| self.known.by_uid(uid).map(|message| message.modseq);
         match returns.filter(|returns| !returns.all && !returns.count) {

@@ -1,6 +1,6 @@
-//! Search keys, evaluated on the cheapest data first: the view, then columns, the record, the summary, the header,
-//! the text. Until its data is loaded, a key is neither true nor false, and the search is decided as soon as its
-//! result no longer depends on such keys.
+//! Search keys, evaluated on the cheapest data first: the view, then columns, the record, the summary, the
+//! header, the text. A key is undecided until the data that it needs is loaded. No more data is loaded for a
+//! message once the result no longer depends on undecided keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +22,14 @@ use crate::imap::session::Selected;
 #[derive(Debug)]
 pub(super) enum Key {
     All,
-    /// Message sequence numbers, kept in the set type for UIDs.
+    /// Message sequence numbers. They are not UIDs, although they are stored in a `UidSet`.
     Sequences(UidSet),
     Uids(Arc<UidSet>),
     System(SystemFlag),
     Keyword(Keyword),
     ModSeq(ModSeq),
     Internal(Days),
-    /// Bounds of the internal date, in milliseconds: at least the first, at most the second.
+    /// Lower and upper bound of the internal date, both inclusive, in milliseconds.
     Between(i64, i64),
     Saved(Days),
     EmailId(String),
@@ -72,7 +72,7 @@ pub(super) struct TextKey {
     pub(super) with_header: bool,
 }
 
-/// A text to search for in the header fields with a name.
+/// A text to search for in the header fields that have a given name.
 #[derive(Debug)]
 pub(super) struct FieldKey {
     pub(super) name: String,
@@ -84,7 +84,7 @@ pub(super) struct CompiledSearch {
     pub(super) key: Key,
     pub(super) fields: Vec<FieldKey>,
     pub(super) texts: Vec<TextKey>,
-    /// Whether any key needs the summary, apart from those that read the text.
+    /// Whether any key needs the summary. Keys that search the message's text are not counted here.
     pub(super) summaries: bool,
     /// Whether any key needs the message's header.
     pub(super) headers: bool,
@@ -110,7 +110,7 @@ impl CompiledSearch {
         compiled
     }
 
-    /// Compiles the search for a text in the body, or also in the header.
+    /// Compiles a search for a text in the body, and also in the header if `with_header` is set.
     pub(super) fn in_text(text: &str, with_header: bool) -> Self {
         let mut compiled = Self::all();
         compiled.key = compiled.text(text, with_header);
@@ -138,7 +138,7 @@ impl CompiledSearch {
             SearchKey::SavedOn(day) => Key::Saved(Days::On(*day)),
             SearchKey::SavedSince(day) => Key::Saved(Days::Since(*day)),
             SearchKey::EmailId(id) => {
-                // The header includes the local header, on which the identifier depends.
+                // The EMAILID depends on the local header, so the message's header must be read.
                 (self.headers, self.summaries) = (true, true);
                 Key::EmailId(id.clone())
             }
@@ -163,8 +163,9 @@ impl CompiledSearch {
         }
     }
 
-    /// Evaluates the search on the view, on the message's `values` in columns and, if the index covers it, on its
-    /// `texts`. Adds the message to `found` if it matches, and to `undecided` if more data is needed.
+    /// Evaluates the search for one message. Uses the view, the message's column `values`, and the index
+    /// results in `texts` if the index covers the message. Adds the message to `found` if it matches, and to
+    /// `undecided` if more data is needed.
     pub(super) fn decide(
         &self,
         message: MessageEntry<'_>,
@@ -220,7 +221,7 @@ impl CompiledSearch {
 /// The value of a message in a column.
 pub(super) type ColumnValue<'c> = (ColumnKind, &'c [u8]);
 
-/// Data of one message that is known so far.
+/// The data that has been loaded for one message so far.
 #[derive(Clone, Copy)]
 pub(super) struct KnownData<'e> {
     pub(super) message: MessageEntry<'e>,
@@ -228,9 +229,9 @@ pub(super) struct KnownData<'e> {
     pub(super) record: Option<&'e MessageMetadata>,
     pub(super) summary: Option<&'e Summary<'e>>,
     pub(super) header: Option<&'e [u8]>,
-    /// For each field key, whether it was found.
+    /// For each field key, whether its text was found in the message.
     pub(super) fields: Option<&'e [bool]>,
-    /// For each text key, whether it was found.
+    /// For each text key, whether its text was found in the message.
     pub(super) texts: Option<&'e [bool]>,
 }
 
@@ -260,7 +261,7 @@ impl KnownData<'_> {
 }
 
 impl Key {
-    /// Adds the columns that decide parts of the key.
+    /// Adds to `kinds` the columns from which parts of this key can be evaluated.
     pub(super) fn add_columns(&self, kinds: &mut Vec<ColumnKind>) {
         let kind = match self {
             Self::Internal(_) | Self::Between(..) => ColumnKind::ARRIVAL,
@@ -276,7 +277,7 @@ impl Key {
         }
     }
 
-    /// Returns whether the message matches; `None` if the data known so far does not decide it.
+    /// Returns whether the message matches; `None` if the data known so far is not enough to decide.
     pub(super) fn matches(&self, of: &KnownData<'_>) -> Option<bool> {
         Some(match self {
             Self::All => true,

@@ -1,5 +1,5 @@
-//! Finds the messages that match a search. Uses the search index and the columns first, and reads the
-//! messages that they do not cover.
+//! Finds the messages that match a search. Uses the search index and the columns first, and reads only the
+//! messages that neither of them covers.
 
 use futures::StreamExt as _;
 use sterna_gateway::message::search::TextMatch;
@@ -63,7 +63,7 @@ pub(super) async fn match_in_store(
     Ok(())
 }
 
-/// Adds to `found` the messages for which the columns suffice to show a match. Returns the messages that
+/// Adds to `found` the messages that can be shown to match from the columns alone. Returns the messages that
 /// remain undecided.
 async fn match_in_columns(
     (loader, call): (ColumnLoader<'_>, Option<&mut CommandContext<'_>>),
@@ -93,14 +93,14 @@ async fn match_in_columns(
     Ok(undecided)
 }
 
-/// A message that may match, with the data known without reading its octets.
+/// A message that may match, with the data that is available without reading the message itself.
 struct Candidate<'f> {
     message: MessageEntry<'f>,
     facts: &'f LoadedMessage,
     record: &'f MessageMetadata,
-    /// `None` if the store has no summary of it.
+    /// `None` if the store has no summary of the message.
     summary: Option<Summary<'f>>,
-    /// For each text key, whether it was found; `None` if the index does not cover the message.
+    /// For each text key, whether its text was found; `None` if the index does not cover the message.
     texts: Option<Vec<bool>>,
 }
 
@@ -131,7 +131,7 @@ impl<'f> Candidate<'f> {
     }
 }
 
-/// Reads a message as far as necessary to decide whether it matches.
+/// Reads only as much of a message as is needed to decide whether it matches.
 async fn matches(
     source: MessageLoader<'_>,
     compiled: &CompiledSearch,
@@ -179,7 +179,7 @@ async fn matches(
     Ok(compiled.key.matches(&evidence).unwrap_or(false))
 }
 
-/// Returns which of the texts the message contains. All are searched for in one pass.
+/// Returns which of the texts the message contains. All texts are searched for in one pass.
 async fn texts(compiled: &CompiledSearch, message: MessageText<'_>) -> CommandResult<Vec<bool>> {
     let mut searches: Vec<_> =
         compiled.texts.iter().map(|text| (text.with_header, TextMatch::new(&text.needle))).collect();
@@ -196,7 +196,7 @@ async fn texts(compiled: &CompiledSearch, message: MessageText<'_>) -> CommandRe
     Ok(searches.iter().map(|(_, search)| search.is_found()).collect())
 }
 
-/// Yields to the node's other sessions if `octets`, the amount just searched, is large: decoding a long
+/// Yields to the node's other sessions if `octets`, the amount just searched, is large. Decoding a long
 /// header takes milliseconds.
 async fn pause_after(octets: usize) {
     match octets {

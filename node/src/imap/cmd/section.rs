@@ -60,8 +60,8 @@ pub(super) async fn find(
 }
 
 /// Writes a section, or the part of it that a partial requests, as the value of a FETCH item. The item's name
-/// is already written, except for the offset of the partial. If it returns `CommandError::Refused`, nothing
-/// was sent, and the caller removes what was added to the buffer.
+/// is already written, except for the offset of the partial. If this function returns
+/// `CommandError::Refused`, nothing was sent, and the caller removes what was added to the buffer.
 pub(super) async fn write(
     call: &mut CommandContext<'_>,
     content: Content,
@@ -91,15 +91,16 @@ pub(super) async fn write(
     Ok(())
 }
 
-/// Returns the part of `range` that the partial requests; empty if it starts beyond the end.
+/// Returns the part of `range` that the partial requests. The result is empty if the partial starts beyond
+/// the end of `range`.
 pub(super) fn partial_range(range: Range<u64>, partial: Option<Partial>) -> Range<u64> {
     let Some(partial) = partial else { return range };
     let start = range.start.saturating_add(partial.offset).min(range.end);
     start..start.saturating_add(partial.length.get()).min(range.end)
 }
 
-/// Sends exactly the announced number of octets. If the store cannot return them, the connection is closed:
-/// no error can be reported inside a literal.
+/// Sends exactly the announced number of octets. If the store cannot return them, the connection is closed,
+/// because no error can be reported inside a literal.
 async fn stream(
     call: &mut CommandContext<'_>,
     octets: impl Stream<Item = Result<Bytes>> + Send,
@@ -119,7 +120,8 @@ async fn stream(
     Ok(())
 }
 
-/// Returns the error that closes the connection: a literal cannot be withdrawn once its length was sent.
+/// Returns the error that closes the connection. Closing is necessary because a literal cannot be withdrawn
+/// once its length was sent.
 pub(super) fn abort_literal(error: &Error) -> CommandError {
     tracing::error!(%error, "reading a message failed within a literal, closing the connection");
     CommandError::Connection(std::io::Error::other("a message could not be read to its end"))

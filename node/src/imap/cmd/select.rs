@@ -28,7 +28,7 @@ const CHANGING: Rights = Rights::INSERT
     .union(Rights::WRITE)
     .union(Rights::DELETE_MESSAGES);
 
-/// Opens a mailbox. The previous one is closed even if this fails.
+/// Opens a mailbox. The previously selected mailbox is closed even if the new one cannot be opened.
 pub(super) async fn run(
     call: &mut CommandContext<'_>,
     raw: &[u8],

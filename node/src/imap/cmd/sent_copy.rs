@@ -1,5 +1,5 @@
 //! Detects duplicates of mail that a member sends in the name of a shared mailbox. The server already stores
-//! a copy in that mailbox's Sent, so the copy that the mail program appends would be a second one.
+//! a copy in that mailbox's Sent, so the copy that the mail program appends would be a duplicate.
 
 use bytes::Bytes;
 use sterna_gateway::message::Summary;
@@ -13,8 +13,8 @@ use crate::imap::response::CommandResult;
 /// Number of messages at the end of the mailbox that are searched for the copy.
 const MESSAGES: u32 = 50;
 
-/// Returns where the server has filed a copy with the same Message-ID. `summary` belongs to the message that
-/// the client appends.
+/// Returns the location of a copy with the same Message-ID that the server has already stored. `summary` is
+/// the summary of the message that the client appends.
 pub(super) async fn find(
     call: &CommandContext<'_>,
     key: MailboxKey,

@@ -15,7 +15,8 @@ use crate::imap::codec::sort::{Sort, SortCriterion};
 use crate::imap::columns::{Column, ColumnKind};
 use crate::imap::response::{CommandResult, StatusResponse};
 
-/// Memory for a message while it is sorted: its UID, rank and position, and the buffer of the sort.
+/// Memory needed per message during a sort: the message's UID, rank and position, and its share of the sort's
+/// buffer.
 const OCTETS_PER_MESSAGE: usize = 20;
 
 /// Searches, then answers with `SORT`, or with `ESEARCH` if the client gave return options.
@@ -48,7 +49,8 @@ async fn sorted(
 ) -> CommandResult<Vec<Uid>> {
     let (mut kinds, mut reversed) = (Vec::new(), Vec::new());
     for SortCriterion { key, reverse } in criteria {
-        // A second criterion with the same key would only compare equal values.
+        // A repeated sort key is skipped, because it would only compare values that are already known to be
+        // equal.
         if !kinds.contains(&ColumnKind::Sort(*key)) {
             kinds.push(ColumnKind::Sort(*key));
             reversed.push(*reverse);
@@ -69,7 +71,7 @@ async fn sorted(
 fn in_order(found: &UidSet, columns: &[Arc<Column>], reversed: &[bool]) -> Vec<Uid> {
     let uids: Vec<Uid> = found.iter().collect();
     let mut order: Vec<u32> = (0..uids.len() as u32).collect();
-    // Stable sorts, from the last criterion to the first.
+    // Runs one stable sort for each criterion, from the last criterion to the first.
     for (column, is_reversed) in columns.iter().zip(reversed).rev() {
         let flip = if *is_reversed { u32::MAX } else { 0 };
         let ranks: Vec<u32> = column.entries(found).map(|(at, _)| column.rank(at) ^ flip).collect();

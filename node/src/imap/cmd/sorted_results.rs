@@ -1,4 +1,4 @@
-//! Responses with messages in the order of a sort (RFC 5256 §4, RFC 5267 §3).
+//! Writes the responses that list messages in sorted order (RFC 5256 §4, RFC 5267 §3).
 
 use sterna_storage::mailstore::Snapshot;
 use sterna_storage::types::Uid;

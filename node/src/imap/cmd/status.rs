@@ -16,7 +16,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, raw: &[u8], items: &[Stat
     Ok(StatusResponse::ok("STATUS completed"))
 }
 
-/// Writes the `STATUS` response of one mailbox, which the user sees under this name.
+/// Writes the `STATUS` response of one mailbox, using the name under which the user sees the mailbox.
 pub(super) async fn respond(
     call: &mut CommandContext<'_>,
     name: &str,

@@ -11,7 +11,7 @@ use crate::imap::codec::writer;
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::{Expunges, Selected, open_fetch};
 
-/// Changes flags, and reports the new ones and other changes of the mailbox.
+/// Changes flags, then reports the new flags and any other changes of the mailbox.
 pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> CommandResult {
     call.writable()?;
     let mask = call.session.selected().rights.flags();
@@ -50,7 +50,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     let stored = call.context.store.store_flags_of(mailbox, flags).await?;
     match view.refresh().await {
         Ok(newer) => send_results(call, store, &uids, &before, &newer).await?,
-        // The change is stored already, so the command succeeds.
+        // The change is already stored, so the command succeeds despite the error.
         Err(error) => tracing::warn!(%error, "mailbox refresh failed after STORE, flags are reported later"),
     }
     if stored.modified.is_empty() {

@@ -6,15 +6,15 @@ use sterna_storage::mailstore::Rights;
 use super::context::CommandContext;
 use crate::imap::response::{CommandError, CommandResult, StatusResponse};
 
-/// Adds the name to the subscriptions or removes it. Names stay subscribed when their mailbox is deleted; a
-/// name that does not exist can be removed, but not added.
+/// Adds the name to the subscriptions or removes it. Names stay subscribed when their mailbox is deleted. A
+/// name without a mailbox can be unsubscribed, but not subscribed.
 pub(super) async fn run(call: &mut CommandContext<'_>, raw: &[u8], subscribed: bool) -> CommandResult {
     let done = StatusResponse::ok(if subscribed { "SUBSCRIBE completed" } else { "UNSUBSCRIBE completed" });
     let path = call.existing_path(raw).await?;
     let (store, user) = (&call.context.store, call.user());
     if path.is_shared() {
-        // Mailboxes of other accounts are subscribed by default: the store keeps only those that the user
-        // unsubscribed.
+        // Mailboxes of other accounts are subscribed by default, so the store records only the mailboxes from
+        // which the user has unsubscribed.
         return match call.find_at(path, Rights::LOOKUP).await {
             Ok(found) => {
                 store.set_shared_subscribed(user, found.key(), subscribed).await?;

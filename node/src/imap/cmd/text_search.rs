@@ -1,4 +1,5 @@
-//! Searches a mailbox for a text, as SEARCH does. JMAP uses this, because it has no open mailbox.
+//! Searches a mailbox for a text, as SEARCH does. This module is for JMAP, which has no selected mailbox on
+//! which it could run SEARCH.
 
 use sterna_storage::mailstore::Snapshot;
 use sterna_storage::types::{MailboxKey, UidSet};
@@ -12,7 +13,7 @@ use crate::imap::response::CommandResult;
 /// Where to look for a text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TextScope {
-    /// In header fields with this name, in lower case. An empty text matches every such field.
+    /// In header fields with this name, which is given in lower case. An empty text matches every such field.
     Field(String),
     /// In the body.
     Body,

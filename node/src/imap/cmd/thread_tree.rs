@@ -1,5 +1,5 @@
-//! The threading algorithms of RFC 5256 and REFS, on numbers only. Nothing here is recursive: a thread can be as deep as
-//! the mailbox is long.
+//! The threading algorithms of RFC 5256, and the algorithm REFS. They work on hashes instead of strings.
+//! Nothing here is recursive, because a single thread can be as deep as the mailbox has messages.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -9,7 +9,7 @@ use crate::imap::codec::writer;
 use crate::imap::columns::ThreadMessage;
 use crate::limits::IMAP_THREAD_DEPTH;
 
-/// No node.
+/// A node number that means "no node".
 const NONE: u32 = u32::MAX;
 
 /// Messages arranged in threads. The node number of a message is its position in the mailbox. Dummies, which
@@ -17,19 +17,19 @@ const NONE: u32 = u32::MAX;
 #[derive(Debug)]
 pub(super) struct ThreadTree {
     messages: u32,
-    /// The first thread.
+    /// Root node of the first thread.
     root: u32,
     first_child: Vec<u32>,
     next_sibling: Vec<u32>,
 }
 
 impl ThreadTree {
-    /// Memory for a message without references while threads are built.
+    /// Memory needed per message while threads are built, not counting the message's references.
     pub(super) const OCTETS_PER_MESSAGE: usize = 80;
-    /// Memory for a reference, which may create a dummy.
+    /// Memory needed per reference, including the dummy that a reference may create.
     pub(super) const OCTETS_PER_REFERENCE: usize = 64;
 
-    /// Threads the messages, given in the order of the mailbox.
+    /// Arranges the messages in threads. The messages must be given in the order of the mailbox.
     pub(super) fn new(messages: Vec<ThreadMessage>, algorithm: ThreadAlgorithm) -> Self {
         let mut builder = Builder { parents: vec![NONE; messages.len()], firsts: Vec::new(), messages };
         match algorithm {
@@ -79,7 +79,8 @@ struct Builder {
     messages: Vec<ThreadMessage>,
     /// Parent of each node.
     parents: Vec<u32>,
-    /// For each dummy, its earliest child, which determines its sort order; `NONE` if the dummy was removed.
+    /// For each dummy, the earliest child, which determines where the dummy is sorted; `NONE` if the dummy
+    /// was removed.
     firsts: Vec<u32>,
 }
 
@@ -97,12 +98,12 @@ impl Builder {
         if self.is_dummy(node) { self.firsts[(node - self.count()) as usize] } else { node }
     }
 
-    /// Returns sent date and position, by which siblings are sorted.
+    /// Returns the key by which siblings are sorted: the message's sent date and position.
     fn rank(&self, message: u32) -> (i64, u32) {
         (self.messages[message as usize].sent, message)
     }
 
-    /// ORDEREDSUBJECT: the first message of each subject is the parent of the others.
+    /// ORDEREDSUBJECT: among the messages with the same subject, the first becomes the parent of all others.
     fn link_by_subject(&mut self) {
         let mut order: Vec<u32> = (0..self.count()).collect();
         order.sort_unstable_by_key(|message| self.rank(*message));
@@ -117,7 +118,8 @@ impl Builder {
         }
     }
 
-    /// REFERENCES, step 1: links messages by their identifiers. Creates dummies for missing ones.
+    /// REFERENCES, step 1: links messages by their identifiers. Creates dummies for referenced messages that
+    /// are missing.
     fn link_by_references(&mut self) {
         let mut nodes: HashMap<u64, u32> = HashMap::with_capacity(self.messages.len());
         for (position, message) in (0..).zip(&self.messages) {
@@ -155,7 +157,7 @@ impl Builder {
     /// Makes `parent` the parent of `child`, unless that creates a loop. `child` must not have a parent yet.
     fn link(&mut self, children: &mut [u32], parent: u32, child: u32) {
         // Replies usually follow the message that they answer. Then `child` has no children yet and cannot be
-        // an ancestor, so the search is skipped.
+        // an ancestor, so the search for a loop is skipped.
         let is_loop = parent == child || children[child as usize] > 0 && self.may_descend(parent, child);
         if !is_loop {
             self.parents[child as usize] = parent;
@@ -175,7 +177,7 @@ impl Builder {
         true
     }
 
-    /// REFERENCES, steps 2 and 3: removes dummies, except those that hold several threads together.
+    /// REFERENCES, steps 2 and 3: removes dummies, except for top-level dummies with several children.
     fn prune(&mut self) {
         let count = self.count();
         self.firsts = vec![NONE; self.parents.len() - count as usize];
@@ -201,8 +203,8 @@ impl Builder {
         }
     }
 
-    /// Returns the nearest message from `node` upwards, or else the topmost dummy. Shortens the path for the next
-    /// call.
+    /// Returns the nearest real message among `node` and its ancestors, or the topmost dummy if there is
+    /// none. Compresses the path, so that the next call is faster.
     fn without_dummies(&mut self, mut node: u32) -> u32 {
         while node != NONE && self.is_dummy(node) {
             let parent = self.parents[node as usize];
@@ -270,8 +272,8 @@ impl Builder {
         }
     }
 
-    /// Moves the children of a dummy to another one. They keep pointing to the removed dummy until `finish`
-    /// follows it to their new parent.
+    /// Moves the children of the dummy `from` to the dummy `into`. The children keep pointing to `from` until
+    /// `finish` follows the link from `from` to `into`.
     fn join_dummies(&mut self, into: u32, from: u32) {
         let count = self.count();
         let first = std::mem::replace(&mut self.firsts[(from - count) as usize], NONE);
@@ -298,7 +300,8 @@ impl Builder {
             first_child: vec![NONE; nodes],
             next_sibling: vec![NONE; nodes],
         };
-        // Each node is prepended to the list of its siblings, so the nodes are visited in descending order.
+        // Each node is prepended to the list of its siblings, so the nodes must be visited in descending
+        // order to get ascending lists.
         for node in order.into_iter().rev() {
             let parent = self.parents[node as usize];
             let first = if parent == NONE { &mut tree.root } else { &mut tree.first_child[parent as usize] };
@@ -313,12 +316,12 @@ pub(super) struct ThreadWriter<'t> {
     tree: &'t ThreadTree,
     /// The next node of the innermost list; `NONE` if the list is complete.
     next: u32,
-    /// For each open branch, the next sibling, which gets a list of its own.
+    /// For each open branch, the next sibling, which will be written as a separate list.
     branches: Vec<u32>,
 }
 
 impl<'t> ThreadWriter<'t> {
-    /// Writes the space before the first list, if there is one.
+    /// Creates the writer. If there are any threads, writes the space that precedes the first list.
     pub(super) fn begin(tree: &'t ThreadTree, out: &mut Vec<u8>) -> Self {
         if tree.root != NONE {
             out.push(b' ');

@@ -26,12 +26,13 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> C
     call.out.buffer.extend_from_slice(b"* UIDBATCHES (TAG ");
     writer::string(call.out.buffer, call.tag.as_bytes());
     call.out.buffer.push(b')');
-    // The UID of the message with this sequence number; 0 before the first one.
+    // Returns the UID of the message with this sequence number, or 0 for a position before the first message.
     let uid_at = |sequence: u32| known.by_sequence(sequence).map_or(0, |message| message.uid.get());
     let mut separator = " ";
     for batch in first..=last.min(known.len().div_ceil(size)) {
         let newest = known.len() - (batch - 1) * size;
-        // Each range reaches down to the start of the next one; the last range reaches down to UID 1.
+        // Each range extends down to just above the highest UID of the next range. The last range extends
+        // down to UID 1.
         let (high, low) = (uid_at(newest), uid_at(newest.saturating_sub(size)) + 1);
         writer::text(call.out.buffer, format_args!("{separator}{high}:{low}"));
         separator = ",";

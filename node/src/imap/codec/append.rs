@@ -30,8 +30,8 @@ impl Cursor<'_> {
         self.append_head(Some(replaced), has_literal)
     }
 
-    /// Parses what precedes the literal of a message, up to the end of the text. Without a literal the message must consist
-    /// of URLs.
+    /// Parses what precedes the literal of a message, up to the end of the text. If no literal follows, the
+    /// message must be a CATENATE list of URLs.
     fn append_options(&mut self, has_literal: bool) -> Parse<AppendOptions> {
         let mut options = AppendOptions::default();
         if self.peek() == Some(b'(') {
@@ -39,7 +39,8 @@ impl Cursor<'_> {
             self.space()?;
         }
         if self.peek() == Some(b'"') {
-            // If no literal follows, the quoted string is more likely the message than a date.
+            // If no literal follows, the client has probably sent the message itself as a quoted string, and
+            // not a date.
             let date = self.date_time();
             options.internal_date = Some(if has_literal { date } else { date.map_err(|_| MISSING_LITERAL) }?);
             self.space()?;
@@ -93,8 +94,8 @@ impl Cursor<'_> {
     }
 }
 
-/// Parses `line`, the text that follows a message literal of this form, up to but not including the next
-/// literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
+/// Parses `line`, the text that follows a message literal of the given `form`, up to but not including the
+/// next literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
 pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<Option<AppendOptions>> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;
@@ -110,14 +111,14 @@ pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<
 pub struct NextParts {
     /// URLs of parts of stored messages.
     pub urls: Vec<String>,
-    /// What comes after them.
+    /// What comes after the URLs.
     pub end: PartsEnd,
 }
 
-/// What follows parts of a message.
+/// What follows a series of URLs in a CATENATE list.
 #[derive(Debug)]
 pub enum PartsEnd {
-    /// Another text, which is a literal.
+    /// Another TEXT part, which is a literal.
     Text(LiteralForm),
     /// Another message.
     Message(AppendOptions),
@@ -125,8 +126,8 @@ pub enum PartsEnd {
     Command,
 }
 
-/// Parses `line`, the text that follows a TEXT part of this form in a CATENATE list, up to but not including
-/// the next literal.
+/// Parses `line`, the text that follows a TEXT part of the given `form` in a CATENATE list, up to but not
+/// including the next literal.
 pub fn next_parts(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<NextParts> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;

@@ -32,7 +32,7 @@ pub enum Command {
     Authenticate {
         /// Mechanism name in upper case.
         mechanism: String,
-        /// Initial response in base64; `=` if empty.
+        /// Initial response in base64; `=` means an empty response.
         initial: Option<Vec<u8>>,
     },
     /// `LOGIN`.
@@ -106,7 +106,7 @@ pub enum Command {
         mailbox: RawName,
         /// User that the entry names.
         identifier: String,
-        /// Rights, after `+` or `-` to add or remove them.
+        /// The rights. A leading `+` adds them, and a leading `-` removes them.
         rights: String,
     },
     /// `DELETEACL`.
@@ -135,7 +135,7 @@ pub enum Command {
     GetMetadata(GetMetadata),
     /// `SETMETADATA` (RFC 5464).
     SetMetadata {
-        /// Mailbox with the annotations; empty for those of the server.
+        /// Mailbox to which the annotations belong; empty for the server's annotations.
         mailbox: RawName,
         /// New values; `None` removes the entry.
         values: Vec<(MetadataName, Option<Vec<u8>>)>,
@@ -180,7 +180,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether it contains message sequence numbers, or returns some.
+    /// Whether the command contains message sequence numbers, or its response would contain them.
     pub fn has_sequence_numbers(&self) -> bool {
         let searches = |search: &Search| {
             !search.uid
@@ -220,22 +220,22 @@ impl Command {
 /// `GETMETADATA`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct GetMetadata {
-    /// Mailbox with the annotations; empty for those of the server.
+    /// Mailbox to which the annotations belong; empty for the server's annotations.
     pub mailbox: RawName,
     /// Requested entries.
     pub entries: Vec<MetadataName>,
-    /// Which entries below these are requested too.
+    /// How many levels of entries below `entries` are requested too.
     pub depth: MetadataDepth,
-    /// Maximum octets of a value that is returned.
+    /// Maximum size of a returned value, in octets.
     pub max_octets: Option<u32>,
 }
 
 /// Name of an annotation, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetadataName {
-    /// Whether it starts with `/private`, otherwise with `/shared`.
+    /// Whether the name starts with `/private`. Otherwise it starts with `/shared`.
     pub is_private: bool,
-    /// The rest, with its first slash.
+    /// The rest of the name after `/private` or `/shared`, including the leading slash.
     pub path: String,
 }
 
@@ -245,9 +245,9 @@ pub enum MetadataDepth {
     /// The entry alone.
     #[default]
     Entry,
-    /// Also those immediately below it.
+    /// The entry and the entries immediately below it.
     Children,
-    /// All below it.
+    /// The entry and all entries below it.
     All,
 }
 
@@ -279,13 +279,13 @@ pub struct AppendOptions {
     /// Internal date; `None` for the current time.
     pub internal_date: Option<Timestamp>,
     /// `CATENATE` (RFC 4469): the message consists of parts. These are the URLs before the first TEXT part,
-    /// which is a literal. If there is no TEXT part, they make up the whole message.
+    /// which is a literal. If there is no TEXT part, the URLs make up the whole message.
     pub urls: Option<Vec<String>>,
     /// How the literal that follows is written.
     pub literal_form: LiteralForm,
 }
 
-/// How the literal of a message, or of a part of it, is written.
+/// How the literal of a message, or of a message part, is written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LiteralForm {
     /// As a plain literal.
@@ -300,18 +300,18 @@ pub enum LiteralForm {
 pub struct NotifyRequest {
     /// Whether the client wants the status of the mailboxes at once.
     pub status: bool,
-    /// Events of the open mailbox; `None`: the client wants none of them.
+    /// Requested events for the open mailbox; `None` if the client wants no such events.
     pub selected: Option<SelectedEvents>,
     /// Events of the other mailboxes.
     pub groups: Vec<EventGroup>,
-    /// Whether it names events that this server does not know.
+    /// Whether the request names events that this server does not know.
     pub has_unknown_events: bool,
 }
 
 /// Requested events of the open mailbox. New and expunged messages are always included.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SelectedEvents {
-    /// `SELECTED-DELAYED`: expunged messages are reported only during commands that allow it.
+    /// `SELECTED-DELAYED`: expunged messages are reported only during commands that allow EXPUNGE responses.
     pub is_delayed: bool,
     /// Whether to report new flags.
     pub flags: bool,
@@ -319,12 +319,12 @@ pub struct SelectedEvents {
     pub items: Vec<FetchItem>,
 }
 
-/// Events of some mailboxes.
+/// Events that are requested for a set of mailboxes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct EventGroup {
-    /// The mailboxes.
+    /// The mailboxes to which `events` applies.
     pub mailboxes: NotifyMailboxes,
-    /// The events.
+    /// The requested events.
     pub events: Events,
 }
 
@@ -335,13 +335,13 @@ pub enum NotifyMailboxes {
     Personal,
     /// `SUBSCRIBED`.
     Subscribed,
-    /// `SUBTREE`: these mailboxes and all below them.
+    /// `SUBTREE`: these mailboxes and all mailboxes below them.
     Subtree(Vec<RawName>),
     /// `MAILBOXES`.
     Named(Vec<RawName>),
 }
 
-/// What a client wants to know of a mailbox.
+/// The events of a mailbox of which a client wants to be notified.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Events {
     /// `MessageNew` and `MessageExpunge`, which are always named together.
@@ -363,7 +363,7 @@ pub struct Events {
 pub struct MultiSearch {
     /// Mailboxes to search; at least one.
     pub sources: Vec<SearchSource>,
-    /// What to search for. Always returns UIDs.
+    /// What to search for. The results are always UIDs.
     pub search: Search,
 }
 
@@ -376,9 +376,9 @@ pub enum SearchSource {
     Personal,
     /// The subscribed mailboxes.
     Subscribed,
-    /// These mailboxes and all below them.
+    /// These mailboxes and all mailboxes below them.
     Subtree(Vec<RawName>),
-    /// These mailboxes and those immediately below them.
+    /// These mailboxes and their direct children.
     SubtreeOne(Vec<RawName>),
     /// Exactly these mailboxes.
     Named(Vec<RawName>),
@@ -458,7 +458,7 @@ pub struct ListReturn {
     pub my_rights: bool,
     /// Return `\Sent` and the like. They are always returned, as RFC 6154 allows.
     pub special_use: bool,
-    /// Items of the `STATUS` response for each mailbox; none if empty.
+    /// Items of the `STATUS` response for each mailbox. If the list is empty, no `STATUS` is sent.
     pub status: Vec<StatusItem>,
     /// Annotations to return for each mailbox (RFC 9590).
     pub metadata: Vec<MetadataName>,
@@ -571,7 +571,7 @@ pub enum SectionName {
 pub struct Section {
     /// Part number; empty for the message itself.
     pub part: Vec<u32>,
-    /// What to return of that part; `None` for all of it.
+    /// Which piece of the part to return; `None` for the whole part.
     pub text: Option<SectionText>,
 }
 

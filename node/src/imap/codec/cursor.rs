@@ -65,7 +65,7 @@ impl<'a> Cursor<'a> {
         if self.is_at_end() { Ok(()) } else { Err(SyntaxError("unexpected text after the command")) }
     }
 
-    /// Consumes `byte` if it is next; returns whether it was.
+    /// Consumes `byte` if it is the next octet. Returns whether it was consumed.
     pub fn take(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         self.at += usize::from(found);
@@ -97,7 +97,7 @@ impl<'a> Cursor<'a> {
         if self.take_word(word) { Ok(()) } else { Err(SyntaxError(otherwise)) }
     }
 
-    /// Consumes octets while `test` is true; may return none.
+    /// Consumes and returns octets while `test` is true. The result may be empty.
     pub fn take_while(&mut self, test: impl Fn(u8) -> bool) -> &'a [u8] {
         let rest = self.rest();
         let length = rest.iter().position(|byte| !test(*byte)).unwrap_or(rest.len());
@@ -279,9 +279,9 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Parses a `flag-list`; with `bare`, also flags without parentheses (STORE). Ignores `\Recent`, which
-    /// old clients send back (RFC 3501 §2.3.2), and the system flags of other servers, which occur in
-    /// migrated mail.
+    /// Parses a `flag-list`. With `bare`, also accepts flags without parentheses, as STORE allows. Ignores
+    /// `\Recent`, which old clients send back (RFC 3501 §2.3.2), and the system flags of other servers, which
+    /// occur in migrated mail.
     pub fn flags(&mut self, bare: bool) -> Parse<Flags> {
         let mut flags = Flags::default();
         if self.peek() == Some(b'(') {

@@ -66,7 +66,7 @@ impl Cursor<'_> {
 }
 
 /// Appends a `date-time` with its quotes, as in `" 7-Feb-1994 22:43:04 +0000"`. IMAP cannot express years
-/// outside 0 to 9999; they are clamped.
+/// outside 0 to 9999, so such years are clamped.
 pub fn write_date_time(out: &mut Vec<u8>, instant: Timestamp) {
     const RANGE: (i64, i64) = (-62_167_219_200, 253_402_300_799);
     let instant = Timestamp::from_secs(instant.as_secs().clamp(RANGE.0, RANGE.1));

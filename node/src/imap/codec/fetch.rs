@@ -249,7 +249,7 @@ fn write_names(out: &mut Vec<u8>, names: &[String]) {
         if position > 0 {
             out.push(b' ');
         }
-        // Names that contain `]` are quoted: an atom would be valid, but some clients end the section at the
+        // Names that contain `]` are quoted. An atom would be valid, but some clients end the section at the
         // first `]`.
         if name.bytes().all(is_atom_char) && !name.is_empty() {
             out.extend_from_slice(name.as_bytes());

@@ -40,8 +40,8 @@ pub enum Frame {
         /// The message literal.
         literal: LiteralHead,
     },
-    /// The command is rejected at a literal. A client that waits for `+` will not send that literal, but any
-    /// other client will.
+    /// The command is rejected when it announces a literal. A client that waits for `+` will not send the
+    /// literal, but a client that does not wait will send it.
     Refused {
         /// Length up to and including the CRLF before the literal.
         octets: usize,
@@ -68,17 +68,18 @@ pub enum LiteralError {
     Syntax(SyntaxError),
 }
 
-/// Finds the end of the command at the start of a buffer. Create a new one for each command.
+/// Finds the end of the command at the start of a buffer. Create a new `Framer` for each command.
 #[derive(Debug, Default)]
 pub struct Framer {
     /// Start of the current line; everything before it, literals included, has been processed.
     line: usize,
-    /// Everything before this index contains no further line ending.
+    /// The input before this index has already been searched for a line ending.
     scanned: usize,
 }
 
 impl Framer {
-    /// Examines all octets received since the start of the command, which may have at most `bound` octets.
+    /// Examines all octets received since the start of the command. The command may be at most `bound` octets
+    /// long.
     pub fn next(&mut self, buffer: &[u8], bound: usize) -> Frame {
         loop {
             let from = self.scanned.max(self.line);
@@ -130,13 +131,13 @@ impl Framer {
     }
 }
 
-/// Returns the literal that starts at the end of `line`, given without its line ending.
+/// Returns the literal that is announced at the end of `line`. `line` must not include its line ending.
 pub fn literal_at_end(line: &[u8]) -> Option<LiteralHead> {
     literal_opening(line).map(|(_, literal)| literal)
 }
 
-/// Returns the literal that starts at the end of `line`, given with its line ending, and its position in the
-/// line.
+/// Returns the literal that is announced at the end of `line`, and the position of the announcement. `line`
+/// must include its line ending.
 fn literal_head(line: &[u8]) -> Option<(usize, LiteralHead)> {
     literal_opening(line.strip_suffix(b"\r\n")?)
 }
@@ -153,7 +154,7 @@ pub fn literal_opening(line: &[u8]) -> Option<(usize, LiteralHead)> {
         return None;
     }
     let digits = std::str::from_utf8(&inner[brace + 1..]).ok()?;
-    // Numbers above `u64` become `u64::MAX` and are rejected for their size.
+    // Numbers that overflow `u64` become `u64::MAX`, so the literal is rejected as too large.
     let octets = digits.parse().unwrap_or(u64::MAX);
     let binary = brace > 0 && inner[brace - 1] == b'~';
     Some((brace - usize::from(binary), LiteralHead { octets, synchronizing, binary }))

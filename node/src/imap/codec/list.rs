@@ -38,7 +38,7 @@ impl Cursor<'_> {
                 "SUBSCRIBED" => select.subscribed = true,
                 "RECURSIVEMATCH" => select.recursive_match = true,
                 "SPECIAL-USE" => select.special_use = true,
-                // Accepted without effect: there are no remote mailboxes.
+                // Accepted without effect, because there are no remote mailboxes.
                 "REMOTE" => {}
                 _ => return Err(SyntaxError("unknown LIST selection option")),
             }

@@ -6,7 +6,7 @@ use crate::limits;
 
 impl Cursor<'_> {
     /// Parses the arguments after `GETMETADATA `. The options may precede the mailbox, as in the RFC's
-    /// grammar, or follow it, as in its examples.
+    /// grammar, or follow it, as in the RFC's examples.
     pub(super) fn get_metadata(&mut self) -> Parse<GetMetadata> {
         let mut command = GetMetadata::default();
         if self.peek() == Some(b'(') {
@@ -15,7 +15,7 @@ impl Cursor<'_> {
         }
         command.mailbox = self.astring()?.into_owned();
         self.space()?;
-        // The names of entries start with a slash.
+        // Entry names start with a slash, so a list that starts with a letter must be a list of options.
         if self.rest().starts_with(b"(") && self.rest().get(1).is_some_and(u8::is_ascii_alphabetic) {
             self.metadata_options(&mut command)?;
             self.space()?;
@@ -96,7 +96,7 @@ impl Cursor<'_> {
 }
 
 impl MetadataName {
-    /// Reads `/private/…` or `/shared/…` (RFC 5464 §3.2). Names ignore case.
+    /// Reads `/private/…` or `/shared/…` (RFC 5464 §3.2). Names are case-insensitive.
     fn parse(octets: &[u8]) -> Option<Self> {
         let is_valid = |octet: &u8| matches!(octet, b' '..=b'~') && !b"*%".contains(octet);
         if octets.len() > limits::IMAP_METADATA_NAME_OCTETS || !octets.iter().all(is_valid) {
@@ -107,7 +107,8 @@ impl MetadataName {
             Some(rest) => (true, rest),
             None => (false, name.strip_prefix("/shared")?),
         };
-        // The prefix alone is not the name of an entry, but it selects the entries below it.
+        // The prefix `/private` or `/shared` alone is not the name of an entry, but it selects the entries
+        // below it.
         let is_path =
             rest.is_empty() || rest.starts_with('/') && !rest.ends_with('/') && !rest.contains("//");
         is_path.then(|| Self { is_private, path: rest.to_owned() })

@@ -13,7 +13,7 @@ pub struct Tagged {
     pub tag: Option<String>,
     /// The command, or why it is malformed.
     pub command: Result<Command, SyntaxError>,
-    /// Whether the command's name is known; read by a fuzz target only.
+    /// Whether the command's name is known. Only a fuzz target reads this field.
     pub known: bool,
 }
 
@@ -232,7 +232,7 @@ fn connection_command(cursor: &mut Cursor<'_>, name: &str) -> Parse<Command> {
     })
 }
 
-/// Parses the arguments of ID, limited in number (RFC 2971 §3.3: at most 30 pairs).
+/// Parses the arguments of ID. RFC 2971 §3.3 allows at most 30 pairs.
 fn id(cursor: &mut Cursor<'_>) -> Parse<Vec<(String, Option<String>)>> {
     if cursor.take_word("NIL") {
         return Ok(Vec::new());

@@ -7,19 +7,19 @@ use sterna_storage::types::{Uid, UidSet};
 
 use super::cursor::{Cursor, Parse, SyntaxError};
 
-/// `partial-range`: positions among the results, from 1.
+/// `partial-range`: positions among the results, counted from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartialRange {
     /// First number as written.
     first: u32,
-    /// Second number as written; may be smaller.
+    /// Second number as written. It may be smaller than `first`.
     second: u32,
     /// Whether positions count from the last result.
     from_end: bool,
 }
 
 impl PartialRange {
-    /// Returns the positions among `count` results, counted from 0.
+    /// Returns the zero-based positions that this range selects among `count` results.
     pub fn of(self, count: usize) -> Range<usize> {
         let position = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
         let start = position(self.first.min(self.second) - 1).min(count);
@@ -27,7 +27,7 @@ impl PartialRange {
         if self.from_end { count - end..count - start } else { start..end }
     }
 
-    /// Returns the page of a set.
+    /// Returns the members of `set` that this range selects.
     pub fn page(self, set: &UidSet) -> UidSet {
         let wanted = self.of(usize::try_from(set.len()).unwrap_or(usize::MAX));
         let (mut before, mut page) = (0, UidSet::new());

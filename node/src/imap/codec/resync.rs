@@ -17,12 +17,13 @@ pub struct Resync {
     pub modseq: ModSeq,
     /// Known UIDs; `None` for all.
     pub known_uids: Option<SequenceSet>,
-    /// Some sequence numbers, and the UIDs that belong to them.
+    /// A sample of sequence numbers, and the UIDs that the client knows for them.
     pub matches: Option<(SequenceSet, SequenceSet)>,
 }
 
 impl Cursor<'_> {
-    /// Parses what follows the mailbox of SELECT or EXAMINE. Returns whether `CONDSTORE` was given, and `QRESYNC`.
+    /// Parses what follows the mailbox of SELECT or EXAMINE. Returns whether `CONDSTORE` was given, and the
+    /// `QRESYNC` parameter.
     pub(super) fn select_parameters(&mut self) -> Parse<(bool, Option<Resync>)> {
         let (mut condstore, mut resync) = (false, None);
         if self.take(b' ') {

@@ -173,7 +173,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses `MODSEQ [entry-name entry-type] value`. The entry is ignored, since each message has one
+    /// Parses `MODSEQ [entry-name entry-type] value`. The entry is ignored, since each message has only one
     /// MODSEQ.
     fn search_modseq(&mut self) -> Parse<SearchKey> {
         if self.peek() == Some(b'"') {

@@ -98,7 +98,7 @@ pub enum SearchKey {
     Larger(u64),
     /// `SMALLER`.
     Smaller(u64),
-    /// `MODSEQ` (RFC 7162 §3.1.5): the message's MODSEQ is equal or higher.
+    /// `MODSEQ` (RFC 7162 §3.1.5): the message's MODSEQ is at least this value.
     ModSeq(ModSeq),
     /// `NOT`.
     Not(Box<SearchKey>),

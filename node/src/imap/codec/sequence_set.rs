@@ -37,7 +37,7 @@ impl fmt::Display for SequenceNumber {
 pub enum SequenceSet {
     /// `$`.
     Saved,
-    /// Ranges in the client's order. The ends of each may be in either order.
+    /// Ranges in the client's order. The two ends of a range may be in either order.
     Ranges(Vec<(SequenceNumber, SequenceNumber)>),
 }
 
@@ -55,8 +55,8 @@ impl SequenceSet {
             .map(|(first, second)| (first.resolve(last), second.resolve(last)))
             .map(|(first, second)| (first.min(second), first.max(second)))
             .collect();
-        // Ascending insertion takes constant time per range; the client's order could take quadratic time in
-        // total.
+        // The ranges are sorted first, because inserting them in ascending order takes constant time per
+        // range. Inserting them in the client's order could take quadratic time.
         pairs.sort_unstable();
         let mut set = UidSet::new();
         for (low, high) in pairs {
@@ -67,14 +67,14 @@ impl SequenceSet {
         set
     }
 
-    /// Returns whether the set consists of numbers, without `*` and `$`.
+    /// Returns whether the set consists only of numbers, without `*` and `$`.
     pub fn is_closed(&self) -> bool {
         let Self::Ranges(ranges) = self else { return false };
         ranges.iter().all(|(first, last)| *first != SequenceNumber::Last && *last != SequenceNumber::Last)
     }
 
     /// Returns whether every number is in `1..=last`. In an empty mailbox, ranges with `*` are valid and
-    /// empty: RFC 9051 §9 `seq-number` would reject them, but clients send `1:*` for every mailbox that they
+    /// empty. RFC 9051 §9 `seq-number` would reject them, but clients send `1:*` for every mailbox that they
     /// open.
     pub fn is_within(&self, last: u32) -> bool {
         let Self::Ranges(ranges) = self else { return true };

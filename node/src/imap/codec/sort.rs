@@ -7,7 +7,7 @@ use crate::limits;
 /// `SORT` or `UID SORT`.
 #[derive(Debug)]
 pub struct Sort {
-    /// In descending priority; at least one.
+    /// Sort criteria, the most significant first. There is at least one.
     pub criteria: Vec<SortCriterion>,
     /// Which messages to sort.
     pub search: Search,
@@ -31,9 +31,9 @@ pub enum SortKey {
     Cc,
     /// Date field.
     Date,
-    /// Name, or else address, of the first From address.
+    /// Display name of the first From address, or the address itself if it has no name.
     DisplayFrom,
-    /// Name, or else address, of the first To address.
+    /// Display name of the first To address, or the address itself if it has no name.
     DisplayTo,
     /// Mailbox of the first From address.
     From,
@@ -57,7 +57,7 @@ pub struct Thread {
 /// `thread-alg`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ThreadAlgorithm {
-    /// Threads are messages with the same base subject.
+    /// Messages with the same base subject form a thread.
     OrderedSubject,
     /// Threads are linked by message identifiers, then merged by subject.
     References,

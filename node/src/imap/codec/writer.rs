@@ -7,8 +7,8 @@ use super::cursor::is_astring_char;
 use super::mailbox_name::{NameEncoding, encode};
 use crate::limits;
 
-/// Appends a decimal number without `std::fmt`, which is slower: FETCH of a large mailbox writes millions of
-/// numbers.
+/// Appends a decimal number without using the slower `std::fmt`, because a FETCH of a large mailbox writes
+/// millions of numbers.
 pub fn number(out: &mut Vec<u8>, value: u64) {
     let mut digits = [0u8; 20];
     let mut at = digits.len();
@@ -60,7 +60,7 @@ fn quoted(out: &mut Vec<u8>, octets: &[u8]) {
     out.push(b'"');
 }
 
-/// Appends a `literal`. NUL octets, which it cannot contain, are removed.
+/// Appends a `literal`. NUL octets are removed, because a literal cannot contain them.
 fn literal(out: &mut Vec<u8>, octets: &[u8]) {
     let nuls = octets.iter().filter(|byte| **byte == 0).count();
     literal_head(out, (octets.len() - nuls) as u64, false);
@@ -93,8 +93,8 @@ pub fn astring(out: &mut Vec<u8>, octets: &[u8]) {
     }
 }
 
-/// Appends a mailbox name in the session's encoding, quoted where possible: some clients do not accept atoms
-/// here.
+/// Appends a mailbox name in the session's encoding, quoted where possible, because some clients do not
+/// accept atoms here.
 pub fn mailbox(out: &mut Vec<u8>, name: &str, encoding: NameEncoding) {
     utf8_string(out, &encode(name, encoding));
 }

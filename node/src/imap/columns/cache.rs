@@ -11,7 +11,7 @@ use super::column::Column;
 use super::kind::ColumnKind;
 use crate::limits::{IMAP_COLUMN_CACHE_OCTETS, IMAP_COLUMN_IDLE, IMAP_COLUMN_OCTETS};
 
-/// Memory of a cache entry without its values.
+/// Memory that a cache entry takes in addition to its values.
 const ENTRY_OCTETS: usize = 512;
 
 /// Identifies a column. The key includes UIDVALIDITY, because a UID names the same message only within one
@@ -23,10 +23,10 @@ pub(in crate::imap) struct ColumnKey {
     pub(in crate::imap) kind: ColumnKind,
 }
 
-/// The columns that the sessions of this node have used lately.
+/// The columns that the sessions of this node have used recently.
 pub struct ColumnCache {
     columns: Cache<ColumnKey, Arc<Column>>,
-    /// Hashes identifiers and subjects for THREAD. Its keys are random, so that a sender cannot craft a
+    /// Hashes identifiers and subjects for THREAD. The hash keys are random, so that a sender cannot craft a
     /// collision. Among a million messages with ten references each, the probability of any collision is one
     /// in 300,000.
     pub(in crate::imap) hashes: RandomState,
@@ -44,7 +44,7 @@ impl Default for ColumnCache {
 }
 
 impl ColumnCache {
-    /// Returns the column; an empty one if it is not cached.
+    /// Returns the cached column, or an empty column if none is cached.
     pub(in crate::imap) fn get(&self, key: &ColumnKey) -> Arc<Column> {
         self.columns.get(key).unwrap_or_default()
     }

@@ -8,9 +8,9 @@ use sterna_storage::types::{Uid, UidSet};
 /// ones.
 #[derive(Debug, Default)]
 pub(in crate::imap) struct Column {
-    /// Ascending.
+    /// UIDs of the messages, in ascending order.
     uids: Vec<Uid>,
-    /// All values, concatenated in one buffer. `ends` has the end offset of each.
+    /// All values, concatenated in one buffer. `ends` contains the end offset of each value.
     values: Vec<u8>,
     ends: Vec<usize>,
     /// For each message, a number that sorts in the same order as its value. Empty unless the column is for
@@ -19,7 +19,8 @@ pub(in crate::imap) struct Column {
 }
 
 impl Column {
-    /// Adds a message with a higher UID than all others. `write` appends its value to the buffer.
+    /// Adds a message. Its UID must be higher than all UIDs in the column. `write` appends the message's
+    /// value to the buffer.
     pub(in crate::imap) fn push(&mut self, uid: Uid, write: impl FnOnce(&mut Vec<u8>)) {
         write(&mut self.values);
         self.uids.push(uid);
@@ -59,12 +60,12 @@ impl Column {
         if self.covers(set) { set.clone() } else { self.entries(set).map(|(_, uid)| uid).collect() }
     }
 
-    /// Returns whether the column has all messages of a set.
+    /// Returns whether the column contains all messages of a set.
     pub(in crate::imap) fn covers(&self, set: &UidSet) -> bool {
         self.spans(set).map(|span| span.len() as u64).sum::<u64>() == set.len()
     }
 
-    /// Returns whether the column has this message.
+    /// Returns whether the column contains this message.
     pub(in crate::imap) fn contains(&self, uid: Uid) -> bool {
         self.uids.binary_search(&uid).is_ok()
     }
@@ -75,8 +76,8 @@ impl Column {
     }
 
     /// Returns a new column with the messages of this column for which `keep` is true, and the messages of
-    /// `added`. No message may be in both columns. If `is_ranked` is set, this column has ranks and the
-    /// result gets ranks too.
+    /// `added`. No message may be in both columns. If `is_ranked` is set, this column must have ranks, and
+    /// the result gets ranks too.
     pub(in crate::imap) fn merged(&self, keep: impl Fn(Uid) -> bool, added: &Self, is_ranked: bool) -> Self {
         let mut merged = Self::default();
         merged.uids.reserve_exact(self.len() + added.len());

@@ -12,14 +12,15 @@ use sterna_storage::types::Uid;
 
 use crate::imap::codec::sort::SortKey;
 
-/// What the values of a column are.
+/// Which value of each message a column contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in crate::imap) enum ColumnKind {
-    /// Values that sort as octets. Dates and sizes are read with [`number_of`].
+    /// Sort keys, encoded so that they can be compared as octet strings. Dates and sizes are decoded with
+    /// [`number_of`].
     Sort(SortKey),
     /// The texts of a field as SEARCH sees them, read with [`texts_of`].
     Field(EnvelopeField),
-    /// Read with [`ThreadMessage::decode`].
+    /// The data needed for threading, decoded with [`ThreadMessage::decode`].
     Thread,
 }
 
@@ -70,7 +71,7 @@ impl ColumnKind {
     }
 }
 
-/// Writes a number so that its octets sort like the number.
+/// Writes a number in an encoding that sorts in numeric order when it is compared as an octet string.
 fn push_number(out: &mut Vec<u8>, number: i64) {
     out.extend_from_slice(&(number ^ i64::MIN).to_be_bytes());
 }
@@ -121,7 +122,7 @@ pub(in crate::imap) fn texts_of(mut value: &[u8]) -> impl Iterator<Item = &[u8]>
     })
 }
 
-/// What threading needs to know of a message.
+/// The data of a message that the threading algorithms need.
 #[derive(Debug, Clone)]
 pub(in crate::imap) struct ThreadMessage {
     pub(in crate::imap) uid: Uid,
@@ -129,22 +130,22 @@ pub(in crate::imap) struct ThreadMessage {
     pub(in crate::imap) sent: i64,
     /// Internal date in milliseconds.
     pub(in crate::imap) arrived: i64,
-    /// Hash of the base subject; `None` if that is empty.
+    /// Hash of the base subject; `None` if the base subject is empty.
     pub(in crate::imap) subject: Option<u64>,
     /// Whether the subject is that of a reply or a forwarded message.
     pub(in crate::imap) is_reply: bool,
     /// Hash of the message's identifier.
     pub(in crate::imap) id: Option<u64>,
-    /// Hashes of the identifiers that it refers to, oldest first.
+    /// Hashes of the identifiers that the message refers to, oldest first.
     pub(in crate::imap) references: Box<[u64]>,
 }
 
 impl ThreadMessage {
-    /// Octets of a value before its hashes.
+    /// Length of the part of an encoded value that precedes the hashes, in octets.
     const HEAD_OCTETS: usize = 17;
 
-    /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references; a
-    /// missing one is written as 0.
+    /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references. A
+    /// missing hash is written as 0.
     fn encode(from: ValueSource<'_>, out: &mut Vec<u8>) {
         let envelope = from.summary.map(|summary| &summary.envelope);
         let subject = envelope.and_then(|envelope| envelope.subject.as_deref());
@@ -184,13 +185,15 @@ impl ThreadMessage {
     }
 }
 
-/// Returns the sent date in milliseconds, or the internal date if there is none (RFC 5256 §2.2).
+/// Returns the sent date in milliseconds, or the internal date if the message has no sent date
+/// (RFC 5256 §2.2).
 fn sent_date(record: &MessageMetadata, summary: Option<&Summary<'_>>) -> i64 {
     let field = summary.and_then(|summary| summary.envelope.date.as_deref());
     field.and_then(date::timestamp).unwrap_or(record.internal_date).as_millis()
 }
 
-/// Returns the text in the form in which it is compared; empty if the message has none.
+/// Returns the message's text for a sort key, in the form in which it is compared. The text is empty if the
+/// message lacks the field.
 fn sort_text(key: SortKey, summary: Option<&Summary<'_>>) -> String {
     let Some(envelope) = summary.map(|summary| &summary.envelope) else { return String::new() };
     let mailbox = |list: &[HeaderAddress<'_>]| {

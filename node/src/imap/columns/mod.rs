@@ -1,7 +1,8 @@
 //! The values by which SEARCH, SORT and THREAD compare the messages of a mailbox. Messages never change, so a
 //! node keeps these values in memory, and later commands read only the messages that are new.
 //!
-//! In reading order: `kind` (which values there are), `column` (one value of many messages), `cache`.
+//! In reading order: `kind` (the kinds of values), `column` (the values of one kind for many messages),
+//! `cache` (columns kept in memory).
 
 mod cache;
 mod column;

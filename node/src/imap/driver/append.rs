@@ -25,7 +25,7 @@ pub(super) enum Next {
     End,
     /// Another message (RFC 3502).
     Message(AppendOptions, Option<LiteralHead>),
-    /// The command is rejected, and its rest was dropped.
+    /// The command is rejected, and the rest of it has been read and dropped.
     Refused(StatusResponse),
 }
 
@@ -117,7 +117,8 @@ impl ImapConnection {
         self.receive(literal).await
     }
 
-    /// Writes the message's body to the store, and keeps only the memory that it still needs.
+    /// Writes the message's body to the store, and shrinks the reservation to what the message still keeps in
+    /// memory.
     async fn stage(
         &mut self,
         tag: &str,
@@ -172,7 +173,7 @@ impl ImapConnection {
     }
 
     /// Reads the literal. Memory is reserved as octets arrive, not for the announced size. If there is not
-    /// enough, the rest of the literal is read and dropped.
+    /// enough memory, the rest of the literal is read and dropped.
     pub(super) async fn receive(
         &mut self,
         literal: LiteralHead,

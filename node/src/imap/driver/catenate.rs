@@ -19,7 +19,8 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
-    /// Receives the parts. `urls` precede the first text, whose literal has begun.
+    /// Receives the parts of the message. `urls` are the URLs before the first TEXT part; the literal of that
+    /// part has already been announced.
     pub(super) async fn compose(
         &mut self,
         tag: &str,

@@ -34,7 +34,7 @@ use crate::limits;
 pub(super) enum CloseReason {
     /// The client sent LOGOUT and got its response.
     Logout,
-    /// The server closes it, with this text in `* BYE`.
+    /// The server closes the connection, with this text in `* BYE`.
     Bye(Cow<'static, str>),
     /// The client has disconnected, or cannot be written to.
     Gone(io::Error),
@@ -62,17 +62,18 @@ pub(super) struct ImapConnection {
     pub(super) output: Vec<u8>,
     framer: Framer,
     opened: Instant,
-    /// When this connection closes during a graceful shutdown.
+    /// The moment at which this connection is closed during a graceful shutdown.
     turn: ShutdownSlot,
     /// When the current command began to arrive, or the last one ended.
     active: Instant,
-    /// Errors since the last successful command after login.
+    /// Number of errors since the last successful command. Successful commands before login do not reset it.
     errors: u32,
     pub(super) failed_logins: u32,
     /// Version of the directory when the account was last checked.
     pub(super) directory_version: u64,
     /// Watches of the mailboxes that NOTIFY has named.
-    // Never locked: the mutex makes it possible to share references to the connection.
+    // The mutex is never locked. It only makes the connection `Sync`, so that references to the connection
+    // can be shared.
     pub(super) watches: Option<Box<Mutex<Watches>>>,
 }
 
@@ -289,11 +290,12 @@ impl ImapConnection {
             Command::Authenticate { mechanism, initial } => {
                 Box::pin(self.authenticate(tag, &mechanism, initial.as_deref())).await
             }
-            // The command has no literal: all parts of its message come from stored messages.
+            // The command has no literal, because all parts of its message come from stored messages.
             Command::Append(arguments) => Box::pin(self.append(tag, arguments, None)).await,
             Command::Compress => Box::pin(self.compress(tag)).await,
             Command::Unauthenticate => self.unauthenticate(tag),
-            // Not boxed, unlike the other commands: idle connections wait here, and their task stays small.
+            // Unlike the futures of the other commands, the future of IDLE is not boxed. Idle connections
+            // wait here, and the future is small, so their task stays small.
             Command::Idle => self.idle(tag).await,
             command => {
                 let (class, started) = (command.class(), Instant::now());
@@ -323,8 +325,8 @@ impl ImapConnection {
                 status.write(&mut self.output, tag);
                 match status.kind {
                     Condition::Bad => return self.count_error(),
-                    // Reset the count on success: a client that regularly sends one invalid command must not
-                    // be disconnected after days.
+                    // Reset the count on success, so that a client that regularly sends one invalid command
+                    // is not disconnected after some days.
                     Condition::Ok if self.session.state() > State::NotAuthenticated => self.errors = 0,
                     Condition::Ok | Condition::No => {}
                 }
@@ -372,8 +374,8 @@ impl ImapConnection {
         };
         StatusResponse::ok("Begin TLS negotiation now").write(&mut self.output, tag);
         self.flush().await?;
-        // Octets received before the handshake may have been injected by an attacker: drop them and the
-        // session's state.
+        // Octets received before the handshake may have been injected by an attacker, so they are dropped,
+        // and the session's state is reset.
         self.connection.start_tls(&tls, &mut self.input).await?;
         self.framer = Framer::default();
         self.session = Session::default();
@@ -396,7 +398,7 @@ impl ImapConnection {
     /// Returns to the state before login; TLS stays active (RFC 8437).
     fn unauthenticate(&mut self, tag: &str) -> Result<(), CloseReason> {
         if self.connection.is_compressed() {
-            // Nothing marks the end of the client's compressed stream.
+            // The connection is closed, because nothing marks the end of the client's compressed stream.
             return Err(bye("Connect again: compression cannot be ended"));
         }
         self.session = Session::default();

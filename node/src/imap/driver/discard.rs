@@ -12,7 +12,8 @@ use crate::imap::session::State;
 use crate::limits;
 
 impl ImapConnection {
-    /// Answers a command over the length limit. `line` is the start of its line that exceeds the limit.
+    /// Answers a command that exceeds the length limit. `line` is the offset of the line at which the limit
+    /// was exceeded.
     pub(super) async fn refuse_long_command(&mut self, line: usize) -> Result<(), CloseReason> {
         let tag = parse::tag(&mut Cursor::new(&self.input)).ok();
         self.take_frame(line);
@@ -25,7 +26,8 @@ impl ImapConnection {
         self.count_error()
     }
 
-    /// Reads and drops the rest of a line. Returns the literal that begins at its end.
+    /// Reads and drops the rest of a line. Returns the literal that is announced at the end of the line, if
+    /// any.
     async fn drop_line(&mut self) -> Result<Option<LiteralHead>, CloseReason> {
         let (deadline, mut dropped) = (self.command_deadline(), 0);
         loop {
@@ -33,7 +35,7 @@ impl ImapConnection {
                 let line = self.take_frame(end + 1);
                 return Ok(line.strip_suffix(b"\r\n").and_then(literal_at_end));
             }
-            // Keeps enough to recognize a literal at the end.
+            // Keeps enough octets to recognize a literal announcement at the end of the line.
             let surplus = self.input.len().saturating_sub(limits::IMAP_TAG_OCTETS);
             self.input.advance(surplus);
             dropped += surplus;
@@ -45,8 +47,8 @@ impl ImapConnection {
     }
 
     /// Answers a command that is rejected at a literal. A client that waits for `+` does not send the
-    /// literal. If the client does not wait, the literal is read and dropped, or the connection is closed if
-    /// it is too large (RFC 7888 §4).
+    /// literal. If the client does not wait, the literal is read and dropped; if the literal is too large for
+    /// that, the connection is closed (RFC 7888 §4).
     pub(super) async fn refuse_literal(
         &mut self,
         tag: Option<&str>,
@@ -73,7 +75,8 @@ impl ImapConnection {
         }
     }
 
-    /// Reads and drops a literal. Before login it is limited to the size and time of any other command.
+    /// Reads and drops a literal. Before login, the size and time limits of an ordinary command apply to the
+    /// literal.
     pub(super) async fn drop_literal(&mut self, octets: u64) -> Result<(), CloseReason> {
         let (most, deadline) = match self.session.state() {
             State::NotAuthenticated => {

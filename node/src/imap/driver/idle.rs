@@ -14,7 +14,7 @@ use super::watches::Waiting;
 use crate::imap::response::{CommandError, StatusResponse};
 use crate::imap::session::selected::Expunges;
 
-/// Pause after a failed read of the mailbox.
+/// Delay before a failed read of the mailbox is retried.
 pub(super) const RETRY: Duration = Duration::from_secs(1);
 
 impl ImapConnection {
@@ -52,7 +52,7 @@ impl ImapConnection {
                 notice = Instant::now() + interval;
             }
             self.flush().await?;
-            // No command is in progress between two updates: the input is empty unless half a line has
+            // Between two updates the connection counts as being between commands, unless part of a line has
             // arrived.
             let between = self.input.is_empty();
             tokio::select! {
@@ -66,7 +66,7 @@ impl ImapConnection {
         }
     }
 
-    /// IDLE sends what NOTIFY has requested (RFC 5465 §4).
+    /// Runs IDLE for a client that has used NOTIFY: sends the events that NOTIFY has requested (RFC 5465 §4).
     async fn idle_with_notifications(&mut self, tag: &str, deadline: Instant) -> Result<(), CloseReason> {
         loop {
             if let Some(line) = self.line_at_hand()? {
@@ -129,8 +129,8 @@ async fn rights_changed(watch: &mut Option<Watch>) {
             let is_lost = changed.await.is_err();
             *watch = None;
             if is_lost {
-                // Boxed, as in `until`: otherwise the task of each waiting connection would include space for
-                // the timer.
+                // The timer is boxed, as in `until`. Otherwise the task of each waiting connection would
+                // include space for the timer.
                 Box::pin(tokio::time::sleep(RETRY)).await;
             }
         }
@@ -138,7 +138,7 @@ async fn rights_changed(watch: &mut Option<Watch>) {
     }
 }
 
-/// Waits until that time; forever if there is none.
+/// Waits until `time`. Waits forever if `time` is `None`.
 pub(super) async fn until(time: Option<Instant>) {
     match time {
         Some(time) => Box::pin(tokio::time::sleep_until(time)).await,
@@ -146,7 +146,7 @@ pub(super) async fn until(time: Option<Instant>) {
     }
 }
 
-/// Waits until the view may have changed; forever if there is no view.
+/// Waits until the view may have changed. Waits forever if there is no view.
 pub(super) async fn changed(changes: &mut Option<watch::Receiver<u64>>) {
     match changes {
         Some(receiver) => {

@@ -1,5 +1,5 @@
-//! The socket side of IMAP: reads commands, runs them one after another and writes the responses; STARTTLS,
-//! logins, IDLE, the message of APPEND, timeouts, graceful shutdown.
+//! The socket side of IMAP: reads commands, runs them one after another and writes the responses. Also
+//! handles STARTTLS, logins, IDLE, the message of APPEND, timeouts and graceful shutdown.
 
 mod append;
 mod catenate;

@@ -1,4 +1,5 @@
-//! Waits for the next command of a client that has requested notifications (RFC 5465), and sends them meanwhile.
+//! Waits for the next command of a client that has requested notifications (RFC 5465), and sends
+//! notifications while waiting.
 
 use std::time::Duration;
 

@@ -13,7 +13,7 @@ pub(crate) struct Output<'c> {
     /// `None` if the responses are discarded.
     connection: Option<&'c mut Connection>,
     timeout: Duration,
-    /// The buffer is sent when it has this many octets.
+    /// The buffer is sent when it contains this many octets.
     write_octets: usize,
     /// Octets not sent yet.
     pub buffer: &'c mut Vec<u8>,
@@ -45,8 +45,8 @@ impl<'c> Output<'c> {
         Ok(())
     }
 
-    /// Sends the buffer if it is large enough. Call it between responses, or between the pieces of a large
-    /// one.
+    /// Sends the buffer if it is large enough. Call this method between responses, or between the pieces of a
+    /// large response.
     pub(crate) async fn drain(&mut self) -> io::Result<()> {
         if self.buffer.len() >= self.write_octets { self.flush().await } else { Ok(()) }
     }
@@ -63,7 +63,7 @@ impl<'c> Output<'c> {
         sent
     }
 
-    /// Sends a large piece without copying it; a small one is added to the buffer.
+    /// Sends a large piece without copying it. A small piece is added to the buffer.
     pub(crate) async fn send(&mut self, octets: &[u8]) -> io::Result<()> {
         if octets.len() < limits::IMAP_OUTPUT_OCTETS {
             self.buffer.extend_from_slice(octets);

@@ -17,7 +17,7 @@ impl ImapConnection {
                 Ok(())
             }
             SessionValidity::Revoked => Err(bye("The account has changed; log in again")),
-            // The next command checks again.
+            // The account is checked again at the next command.
             SessionValidity::Unknown => Ok(()),
         }
     }

@@ -1,4 +1,5 @@
-//! Watches of the mailboxes that a client observes by NOTIFY. They exist as long as the connection.
+//! Watches of the mailboxes that a client observes by NOTIFY. The watches last as long as the connection
+//! does.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use sterna_storage::types::{AccountId, MailboxKey};
 use crate::imap::cmd::context::CommandContext;
 use crate::imap::response::CommandResult;
 
-/// Pause after a watch was lost.
+/// Delay before a lost watch is set again.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Whether the client is between two commands or in IDLE.

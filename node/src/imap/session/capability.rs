@@ -1,4 +1,4 @@
-//! Capabilities (RFC 9051 §6.1.1): only what works in the current state is announced.
+//! Capabilities (RFC 9051 §6.1.1). A capability is announced only if it can be used in the current state.
 
 use std::fmt::Write as _;
 
@@ -23,7 +23,7 @@ pub struct CapabilityInput {
 
 // LITERAL+ includes LITERAL-, and the two must not be announced together (RFC 7888 §5); IMAP4rev2 implies
 // LITERAL- anyway. BINARY is announced because IMAP4rev2 includes only the FETCH part of RFC 3516, not the
-// APPEND part. IDLE needs a login, but some clients look for it only before they log in.
+// APPEND part. IDLE needs a login, but some clients check for the IDLE capability only before they log in.
 const ALWAYS: &str = "IMAP4rev2 IMAP4rev1 LITERAL+ SASL-IR ENABLE ID IDLE";
 const LOGGED_IN: &str = "NAMESPACE UIDPLUS UNSELECT MOVE CHILDREN SPECIAL-USE CREATE-SPECIAL-USE \
      LIST-EXTENDED LIST-STATUS ESEARCH SEARCHRES BINARY CONDSTORE QRESYNC STATUS=SIZE SORT SORT=DISPLAY ESORT \

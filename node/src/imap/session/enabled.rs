@@ -7,7 +7,8 @@ use crate::imap::codec::mailbox_name::NameEncoding;
 pub struct Enabled {
     /// `ENABLE IMAP4rev2`: UTF-8 names and ESEARCH.
     pub rev2: bool,
-    /// A CONDSTORE enabling command (RFC 7162 §3.1): each FETCH response contains MODSEQ.
+    /// Set by any command that enables CONDSTORE (RFC 7162 §3.1). From then on, each FETCH response contains
+    /// MODSEQ.
     pub condstore: bool,
     /// `ENABLE QRESYNC` (RFC 7162 §3.2.3): VANISHED responses instead of EXPUNGE.
     pub qresync: bool,

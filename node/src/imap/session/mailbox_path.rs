@@ -1,6 +1,6 @@
-//! Mailbox names as a user sees them: the user's own, and those of other accounts below two roots (RFC 2342).
-//! `Other Users/ann@example.org/INBOX` is Ann's INBOX, and `Shared/support@example.org/INBOX` is the INBOX of
-//! a team.
+//! Mailbox names as a user sees them: the user's own mailboxes, and the mailboxes of other accounts, which
+//! are below one of two roots (RFC 2342). `Other Users/ann@example.org/INBOX` is Ann's INBOX, and
+//! `Shared/support@example.org/INBOX` is the INBOX of a team.
 
 use std::fmt;
 
@@ -19,7 +19,8 @@ pub const SHARED: &str = MailboxName::SHARED;
 pub struct MailboxPath {
     /// The account that owns the mailbox.
     pub account: AccountId,
-    /// What precedes the name; empty for the user's own mailboxes.
+    /// The prefix in front of `name`, such as `Other Users/ann@example.org/`; empty for the user's own
+    /// mailboxes.
     prefix: Box<str>,
     /// The name within the account.
     pub name: MailboxName,
@@ -47,7 +48,7 @@ impl MailboxPath {
         self.prefix.starts_with(OTHER_USERS)
     }
 
-    /// What precedes the name.
+    /// Returns the prefix in front of the mailbox's name.
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
@@ -71,8 +72,8 @@ pub fn root(owner: &Account) -> &'static str {
 }
 
 /// Splits the name of a mailbox of another account into the address and the rest, which may be empty. Returns
-/// `None` for other names. A user's own mailboxes may be below these roots too, but their second level cannot
-/// be an address.
+/// `None` for other names. A user's own mailboxes may be below `Other Users` or `Shared` too, but the second
+/// level of their names cannot be an address.
 pub fn split_shared(text: &str) -> Option<(Option<Address>, &str)> {
     let below = [OTHER_USERS, SHARED].iter().find_map(|root| text.strip_prefix(root)?.strip_prefix('/'))?;
     let (address, rest) = below.split_once('/').unwrap_or((below, ""));

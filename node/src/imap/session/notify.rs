@@ -1,5 +1,5 @@
-//! State of NOTIFY (RFC 5465): the events that a client has requested, and what it knows of the mailboxes
-//! that are not open.
+//! State of NOTIFY (RFC 5465): the events that a client has requested, and what the client knows about the
+//! mailboxes that are not open.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -8,27 +8,27 @@ use sterna_storage::types::MailboxKey;
 
 use crate::imap::codec::notify::{Events, SelectedEvents};
 
-/// The effect of a NOTIFY command.
+/// The state that a NOTIFY command has set up.
 pub struct Notify {
-    /// Events of the open mailbox; `None`: the client wants none of them.
+    /// Requested events for the open mailbox; `None` if the client wants no such events.
     pub selected: Option<SelectedEvents>,
     /// Events of other mailboxes.
     pub groups: Vec<Group>,
-    /// What the client knows, by name.
+    /// What the client knows about each mailbox name.
     pub known: BTreeMap<MailboxName, KnownMailbox>,
     /// Annotations of the server that the client knows.
     pub server_metadata: Vec<KnownAnnotation>,
-    /// Names that this client has changed itself. It is not notified of its own changes.
+    /// Mailbox names that this client has changed itself. A client is not notified of its own changes.
     pub own_changes: HashSet<String>,
     /// The lowest UID of the open mailbox for which the requested data items were not sent yet.
     pub next_uid: u32,
 }
 
-/// Events of some mailboxes.
+/// Events that are requested for a set of mailboxes.
 pub struct Group {
-    /// The mailboxes.
+    /// The mailboxes to which `events` applies.
     pub mailboxes: Scope,
-    /// The events.
+    /// The requested events.
     pub events: Events,
 }
 
@@ -38,7 +38,7 @@ pub enum Scope {
     Personal,
     /// The subscribed mailboxes.
     Subscribed,
-    /// These mailboxes and all below them.
+    /// These mailboxes and all mailboxes below them.
     Subtree(Vec<MailboxName>),
     /// Exactly these mailboxes.
     Named(Vec<MailboxName>),
@@ -47,27 +47,27 @@ pub enum Scope {
 /// The name of an annotation, and a hash of its value.
 pub type KnownAnnotation = (String, u64);
 
-/// What a client knows of a name.
+/// What a client knows about a mailbox name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct KnownMailbox {
     /// The mailbox; `None` if the name is only a subscription or a superior of other mailboxes.
     pub mailbox: Option<MailboxKey>,
-    /// The user's rights on it.
+    /// The user's rights on the mailbox.
     pub rights: Rights,
-    /// Whether it is subscribed.
+    /// Whether the name is subscribed.
     pub subscribed: bool,
-    /// Whether mailboxes exist below it.
+    /// Whether mailboxes exist below the name.
     pub has_children: bool,
     /// The requested events.
     pub events: Events,
-    /// Its counters, if changes of its messages are requested.
+    /// The mailbox's counters, if the client has requested events for its messages.
     pub counters: Option<Counters>,
-    /// Its annotations, if their changes are requested.
+    /// The mailbox's annotations, if the client has requested events for them.
     pub metadata: Vec<KnownAnnotation>,
 }
 
 impl Notify {
-    /// Returns the requested events of a name.
+    /// Returns the events that the client has requested for a mailbox name.
     pub fn events(&self, name: &MailboxName, is_personal: bool, is_subscribed: bool) -> Events {
         let applies = |scope: &Scope| match scope {
             Scope::Personal => is_personal,

@@ -1,5 +1,5 @@
 //! `\Recent` for IMAP4rev1 clients (RFC 3501 §2.3.2). The store records which messages were reported as
-//! recent. This node caches that, so that the store is asked only when there are new messages.
+//! recent. This node caches that information, so that the store is asked only when there are new messages.
 
 use moka::sync::Cache;
 use sterna_storage::Result;
@@ -19,8 +19,8 @@ impl Default for RecentMarks {
 }
 
 impl RecentMarks {
-    /// Returns the first UID that was not reported yet, at most `uid_next`, which is the mailbox's UIDNEXT. With
-    /// `claims`, everything below `uid_next` is marked as reported.
+    /// Returns the first UID that has not been reported as recent yet. The result is at most `uid_next`, the
+    /// mailbox's UIDNEXT. If `claims` is set, all UIDs below `uid_next` are marked as reported.
     pub async fn first(
         &self,
         store: &MailStore,

@@ -17,23 +17,24 @@ use crate::imap::response::StatusResponse;
 pub struct Selected {
     /// The mailbox's id.
     pub mailbox: MailboxId,
-    /// Its account and name; a RENAME in this session changes the name.
+    /// The mailbox's account and name. A RENAME in this session updates the name.
     pub path: MailboxPath,
-    /// The user's rights on it.
+    /// The user's rights on the mailbox.
     pub rights: Rights,
-    /// Revision of its account's access control lists when the rights were read.
+    /// The revision that the account's access control lists had when `rights` was read.
     pub acl_revision: u64,
     /// The node's live view of the mailbox, as the user sees it.
     pub view: UserView,
     /// Signals changes of the mailbox. While this receiver exists, the view contains commits of other nodes
     /// too.
     pub updates: watch::Receiver<u64>,
-    /// The snapshot that the client knows. Every sequence number that it uses is a position in it.
+    /// The snapshot that the client knows. Every sequence number that the client uses is a position in this
+    /// snapshot.
     pub client_view: Arc<Snapshot>,
     /// The client knows of all changes up to this MODSEQ. It is lower than the MODSEQ of `client_view` while
     /// EXPUNGE responses are deferred.
     pub complete_modseq: ModSeq,
-    /// Whether it was opened by EXAMINE.
+    /// Whether the mailbox was opened by EXAMINE.
     pub read_only: bool,
     /// Messages that are `\Recent` in this session.
     pub recent: UidSet,
@@ -53,9 +54,10 @@ pub struct UpdateOptions {
 /// Whether EXPUNGE responses may be sent now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expunges {
-    /// Sends them.
+    /// EXPUNGE responses are sent.
     Send,
-    /// Defers them during FETCH, STORE and SEARCH (RFC 9051 §7.5.1): the messages stay in the client's view.
+    /// EXPUNGE responses are deferred, as FETCH, STORE and SEARCH require (RFC 9051 §7.5.1). The expunged
+    /// messages stay in the client's view.
     Defer,
 }
 

@@ -15,7 +15,8 @@ use crate::imap::response::StatusResponse;
 pub struct Session {
     /// The account, once logged in.
     pub account: Option<Arc<Account>>,
-    /// The open mailbox. Boxed, because most connections are idle, many without a mailbox.
+    /// The open mailbox. It is boxed to save memory, because most connections are idle and many of them have
+    /// no open mailbox.
     pub selected: Option<Box<Selected>>,
     /// Enabled extensions.
     pub enabled: Enabled,
@@ -51,17 +52,17 @@ impl Session {
     }
 
     /// Returns the open mailbox. Call it only after [`Self::check_allowed`] has accepted a command that needs
-    /// one.
+    /// an open mailbox.
     pub fn selected(&mut self) -> &mut Selected {
         self.selected.as_mut().expect("commands that need a mailbox are refused before one is open")
     }
 
-    /// Whether the client wants to know of changes in the open mailbox.
+    /// Whether the client wants to be notified of changes in the open mailbox.
     pub fn wants_updates(&self) -> bool {
         self.notify.as_ref().is_none_or(|notify| notify.selected.is_some())
     }
 
-    /// Whether the client wants to know of flag changes in the open mailbox.
+    /// Whether the client wants to be notified of flag changes in the open mailbox.
     pub fn wants_flags(&self) -> bool {
         let selected = self.notify.as_ref().map(|notify| notify.selected.as_ref());
         selected.is_none_or(|selected| selected.is_some_and(|events| events.flags))
@@ -85,7 +86,7 @@ impl Session {
     }
 }
 
-/// The response to sequence numbers after `ENABLE UIDONLY`.
+/// Returns the response to a command that uses sequence numbers after `ENABLE UIDONLY`.
 pub fn uid_required() -> StatusResponse {
     let text = "Message numbers are not allowed once UIDONLY is enabled";
     StatusResponse { code: Some("UIDREQUIRED".into()), ..StatusResponse::bad(text) }

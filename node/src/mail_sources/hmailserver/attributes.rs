@@ -13,8 +13,8 @@ impl Attributes {
         let mut all = HashMap::new();
         for attribute in element.attributes().with_checks(false) {
             let attribute = attribute?;
-            // hMailServer escapes `& " ' < >` and nothing else. Line ends are part of the value, so it is not
-            // normalized (XML 1.0 §3.3.3). A bare `&` can only come from manual editing, and is kept.
+            // hMailServer escapes `& " ' < >` and nothing else. Line ends are part of the value, so the value
+            // is not normalized (XML 1.0 §3.3.3). A bare `&` can only come from manual editing, and is kept.
             let value = unescape(&attribute.value).unwrap_or(attribute.value.clone());
             all.insert(attribute.key.0.to_owned(), value.into_owned());
         }
@@ -37,7 +37,7 @@ impl Attributes {
         self.number(name) > 0
     }
 
-    /// Returns a size in megabytes as octets; `None` for 0, which means no limit.
+    /// Reads a size in megabytes and returns it in octets; `None` for 0, which means no limit.
     pub(super) fn quota(&self, name: &str) -> Option<u64> {
         Some(self.number(name).saturating_mul(1 << 20)).filter(|octets| *octets > 0)
     }

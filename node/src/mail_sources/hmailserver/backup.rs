@@ -6,8 +6,9 @@ use sterna_storage::types::Secret;
 use super::rule::Rule;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 
-/// First level of all public folders. Folders below it get no special use. Otherwise mail in a public Trash
-/// would expire, and a right on a public INBOX would allow a user to send as the mailbox.
+/// The first name level of all public folders. Folders below this level get no special use. With a special
+/// use, mail in a public Trash would expire, and a right on a public INBOX would allow a user to send as the
+/// mailbox.
 pub(super) const PUBLIC_LEVEL: &str = "Public";
 
 /// Decodes the name of a folder. A name that is not valid modified UTF-7 is returned unchanged.
@@ -27,12 +28,12 @@ pub(crate) struct Backup {
     pub(crate) rules: usize,
 }
 
-/// Settings for the paths of folders in rules.
+/// Settings that determine how rules write the paths of folders.
 #[derive(Debug)]
 pub(crate) struct Naming {
-    /// Separates levels.
+    /// The separator between the levels of a path.
     pub(super) delimiter: String,
-    /// First level of public folders.
+    /// The first level in the path of a public folder.
     pub(super) public: String,
 }
 
@@ -42,7 +43,7 @@ impl Default for Naming {
     }
 }
 
-/// Accounts with common rights on public folders.
+/// A group of accounts that share the same rights on public folders.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(super) name: String,
@@ -63,7 +64,7 @@ pub(crate) struct Domain {
     pub(crate) is_active: bool,
     pub(crate) catch_all: Option<String>,
     pub(crate) quota_octets: Option<u64>,
-    /// Its domain aliases.
+    /// The names of the domain's aliases.
     pub(crate) names: Vec<String>,
     pub(crate) accounts: Vec<Account>,
     /// Address and target of each active alias.
@@ -82,7 +83,7 @@ pub(crate) struct Account {
     /// The forwarding address, and whether the account keeps a copy.
     pub(crate) forward: Option<(String, bool)>,
     pub(crate) folders: Vec<Folder>,
-    /// In the order in which they apply.
+    /// The account's rules, in the order in which they apply.
     pub(crate) rules: Vec<Rule>,
     /// Features of the account that are not imported, such as `signature`.
     pub(crate) left_out: Vec<&'static str>,
@@ -116,12 +117,13 @@ pub(crate) enum ListSenders {
 
 #[derive(Debug, Default)]
 pub(crate) struct Folder {
-    /// Decoded names, outermost first.
+    /// Decoded levels of the folder's name, outermost first.
     pub(crate) levels: Vec<String>,
     pub(crate) is_subscribed: bool,
-    /// In the order of their UIDs.
+    /// The folder's messages, in the order of their UIDs.
     pub(crate) messages: Vec<Message>,
-    /// Only public folders have permissions. A folder without any inherits those of its superior.
+    /// Only public folders have permissions. A folder without permissions inherits the permissions of its
+    /// parent.
     pub(crate) permissions: Vec<(Holder, Rights)>,
 }
 
@@ -130,8 +132,9 @@ pub(crate) struct Message {
     /// The file name without a path: `{GUID}.eml`.
     pub(crate) file_name: String,
     pub(crate) uid: u64,
-    /// One bit each: seen, deleted, flagged, answered, draft, and some that IMAP does not have.
+    /// The flags, one bit each: seen, deleted, flagged, answered, draft, and some flags that IMAP does not
+    /// have.
     pub(crate) flags: u64,
-    /// When it arrived, as `2027-01-31 14:00:00` in the server's time zone.
+    /// When the message arrived, such as `2027-01-31 14:00:00` in the server's time zone.
     pub(crate) created: String,
 }

@@ -1,8 +1,9 @@
 //! A backup of hMailServer: `hMailServerBackup.xml` lists domains, accounts, folders and messages, and the data folder has
 //! a file for each message.
 //!
-//! Reading order: `attributes`, `rule` and `backup` (what the XML file has), `xml` (reads it), `source` (the
-//! mail of one account), `sieve` (its rules as a script), `rights` (permissions on public folders).
+//! Reading order: `attributes`, `rule` and `backup` (the contents of the XML file), `xml` (reads the file),
+//! `source` (the mail of one account), `sieve` (translates an account's rules into a script), `rights`
+//! (permissions on public folders).
 
 mod attributes;
 pub(crate) mod backup;

@@ -9,11 +9,13 @@ use sterna_storage::mailstore::Rights;
 
 use super::backup::{Folder, Group, Holder};
 
-/// Rights by user, and by whether they are taken away. The user is an address in lower case, or `anyone`.
+/// Rights, keyed by the user and by whether the entry denies the rights. The user is an address in lower
+/// case, or `anyone`.
 pub(crate) type Entries = BTreeMap<(String, bool), Rights>;
 
-/// Returns the access control list for a folder of a shared mailbox in `domain`, and what is left out.
-/// `accounts` has the addresses of all accounts that came from hMailServer, in lower case.
+/// Returns the access control list for a folder of a shared mailbox in `domain`, and a list of the
+/// permissions that could not be translated. `accounts` contains the addresses of all accounts that came from
+/// hMailServer, in lower case.
 pub(crate) fn public_rights(
     folder: &Folder,
     groups: &[Group],

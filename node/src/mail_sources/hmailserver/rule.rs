@@ -22,7 +22,7 @@ pub(super) struct Criterion {
 
 #[derive(Debug)]
 pub(super) enum Field {
-    /// The first field with this name. A missing one counts as empty.
+    /// The first header field with this name. A missing field counts as empty.
     Header(String),
     Body,
     /// The size of the message, in octets.
@@ -48,7 +48,7 @@ pub(super) enum Comparison {
 
 #[derive(Debug)]
 pub(super) enum Action {
-    /// Deletes the message. This overrides every move.
+    /// Deletes the message. This action takes precedence over any `Move`.
     Delete,
     /// Sends a copy to this address.
     Forward(String),
@@ -60,7 +60,7 @@ pub(super) enum Action {
     /// Moves the message to this path, which is in modified UTF-7. If several moves apply, the last one
     /// counts.
     Move(String),
-    /// Skips the later rules, but not the other actions of this one.
+    /// Skips the later rules, but not the other actions of this rule.
     Stop,
     SetHeader {
         name: String,
@@ -91,7 +91,7 @@ impl Rule {
     }
 }
 
-/// The numbers are those of hMailServer's `RuleCriteria.h`.
+/// Parses a criterion. The numeric codes are defined in hMailServer's `RuleCriteria.h`.
 fn criterion(attributes: &Attributes) -> Criterion {
     let field = match attributes.number("FieldType") {
         _ if !attributes.is_set("UsePredefinedField") => Field::Header(attributes.text("HeaderField")),
@@ -119,7 +119,7 @@ fn criterion(attributes: &Attributes) -> Criterion {
     Criterion { field, comparison, value: attributes.text("MatchString") }
 }
 
-/// The numbers are those of hMailServer's `RuleAction.h`.
+/// Parses an action. The numeric codes are defined in hMailServer's `RuleAction.h`.
 fn action(attributes: &Attributes) -> Action {
     let text = |name| attributes.text(name);
     match attributes.number("Type") {

@@ -31,8 +31,8 @@ pub(crate) struct Translation {
     pub(crate) script: Option<String>,
     /// Each rule that is missing from the script, with the reason.
     pub(crate) left_out: Vec<String>,
-    /// Whether the script may delete or forward mail that hMailServer did not, because a rule that is left
-    /// out used to stop that mail from reaching the later rules.
+    /// Whether the script may delete or forward mail that hMailServer left alone. That can happen if a rule
+    /// that could not be translated used to keep such mail from reaching later rules.
     pub(crate) needs_review: bool,
 }
 
@@ -98,7 +98,7 @@ fn translate_rule(rule: &Rule, folders: &Folders<'_>, may_have_stopped: bool) ->
     }
 }
 
-/// Returns text as a string in which no variable is expanded.
+/// Returns text as a Sieve string, escaped so that no variable in it is expanded.
 fn string(text: &str) -> String {
     quote(&text.replace("${", "${dollar}{"))
 }
@@ -179,7 +179,7 @@ fn commands(action: &Action, folders: &Folders<'_>) -> Result<Vec<String>, Strin
         }
         Action::Reply { from, subject, body } => {
             let (from, subject, body) = (string(from), string(subject), string(body));
-            // A second reply to one message would make the script fail.
+            // Only one reply is sent, because a second reply to the same message would make the script fail.
             vec![
                 r#"if string :is "${replied}" "" {"#.to_owned(),
                 format!("    vacation :seconds 60 :from {from} :subject {subject} {body};"),
@@ -210,7 +210,7 @@ impl Folders<'_> {
             }
             Some(_) => {}
         }
-        // hMailServer ignores the case of these names.
+        // hMailServer ignores the case of folder names.
         let is_above = |known: &&[String]| {
             let is_same = |(one, other): (&String, &String)| one.to_lowercase() == other.to_lowercase();
             known.len() <= levels.len() && known.iter().zip(&levels).all(is_same)

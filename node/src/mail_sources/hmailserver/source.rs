@@ -18,14 +18,14 @@ use crate::mail_sources::text;
 /// Flags in the order of their bits, lowest first.
 const FLAGS: [&str; 5] = ["\\Seen", "\\Deleted", "\\Flagged", "\\Answered", "\\Draft"];
 
-/// Paths by name in lower case, because Windows ignores the case of names. Names from the backup are only
-/// looked up here and are never used to build a path.
+/// Paths, keyed by their file name in lower case, because Windows ignores the case of names. Names from the
+/// backup are only used as keys of this map, and never to build a path.
 type Listing = HashMap<String, PathBuf>;
 
 /// The folder with the files of all messages.
 pub(crate) struct DataFolder {
     domains: Listing,
-    /// The folders of the accounts of each domain that was opened.
+    /// For each domain that was opened so far, the folders of its accounts.
     homes: HashMap<String, Listing>,
 }
 
@@ -119,7 +119,7 @@ impl MailSource for HMailAccount<'_> {
             let name = message.file_name.to_lowercase();
             let identity =
                 Identity::Source(text::hash(&[b"hmailserver", levels.as_bytes(), name.as_bytes()]));
-            // A missing file is reported when it is read.
+            // A missing file is not an error here. It is reported when the message is read.
             let size_octets =
                 self.path(message).and_then(|path| path.metadata().ok()).map_or(0, |file| file.len());
             ListedMessage { identity, position, size_octets }
@@ -151,7 +151,7 @@ fn entries(folder: &Path) -> anyhow::Result<Listing> {
 }
 
 /// Returns when a message arrived. The backup has the server's local time without its zone, so the zone is
-/// taken from the newest Received field, which the same server wrote, or else from Date.
+/// taken from the newest Received field, which the same server wrote, or else from the Date field.
 fn arrival(created: &str, text: &[u8]) -> Option<Timestamp> {
     let mut numbers = created.split(['-', ' ', ':', '.']).map(str::parse::<u16>);
     let mut next = || numbers.next()?.ok();

@@ -41,7 +41,7 @@ pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
     }
 }
 
-/// What an open element is.
+/// The kind of an XML element that has been opened and not yet closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Open {
     Domain,
@@ -200,8 +200,8 @@ fn folder(mut levels: Vec<String>, attributes: &Attributes) -> Folder {
 }
 
 fn message(attributes: &Attributes) -> Message {
-    // Databases from before version 5.4 contain whole paths. According to hMailServer's source code a backup
-    // has only the file name, but a path is accepted too.
+    // Databases from before version 5.4 contain whole paths in `Filename`. According to hMailServer's source
+    // code a backup has only the file name, but a path is accepted too.
     let path = attributes.text("Filename");
     Message {
         file_name: path.rsplit(['\\', '/']).next().unwrap_or_default().to_owned(),
@@ -211,7 +211,7 @@ fn message(attributes: &Attributes) -> Message {
     }
 }
 
-/// The numbers are those of hMailServer's `ACLPermission.h`.
+/// Parses a permission. The numeric codes are defined in hMailServer's `ACLPermission.h`.
 fn permission(attributes: &Attributes) -> (Holder, Rights) {
     let holder = match attributes.number("Type") {
         1 => Holder::Group(attributes.text("Holder")),

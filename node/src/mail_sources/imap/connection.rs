@@ -33,13 +33,13 @@ pub enum Security {
     None,
 }
 
-/// A server with the login of one user.
+/// A server, and the credentials of one user on that server.
 #[derive(Debug)]
 pub(crate) struct ImapServer {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) security: Security,
-    /// PEM file with a CA to trust, besides those of the system.
+    /// PEM file with a CA certificate that is trusted in addition to the system's CAs.
     pub(crate) authority: Option<PathBuf>,
     /// Whether any certificate is accepted.
     pub(crate) any_certificate: bool,
@@ -47,11 +47,12 @@ pub(crate) struct ImapServer {
     pub(crate) proof: LoginProof,
 }
 
-/// What the user logs in with.
+/// The credential with which the user logs in.
 #[derive(Debug)]
 pub(crate) enum LoginProof {
     Password(Secret<String>),
-    /// A file with an access token of OAuth 2.0. Each connection reads it anew: tokens expire within an hour.
+    /// A file with an OAuth 2.0 access token. The file is read again for each connection, because tokens
+    /// expire within an hour.
     TokenFile(PathBuf),
 }
 
@@ -138,7 +139,7 @@ impl Connection {
         };
         let name =
             ServerName::try_from(server.host.clone()).map_err(|error| ImapError::Final(error.to_string()))?;
-        // What was sent before TLS is dropped with the buffer.
+        // Octets that were received before the TLS handshake are dropped with the buffer.
         let handshake = TlsConnector::from(config).connect(name, self.stream.into_inner());
         let stream = timeout(limits::IMPORT_CONNECT_TIMEOUT, handshake).await;
         let stream = stream.map_err(|_| ImapError::Lost("no answer to the TLS handshake".into()))?;
@@ -217,7 +218,8 @@ impl Connection {
         }
         let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
         let octets = Zeroizing::new(std::fs::read(file).map_err(unreadable)?);
-        // A token is ASCII. PowerShell writes it in UTF-16, with a byte order mark and a line end.
+        // A token is ASCII, but PowerShell writes the file in UTF-16 with a byte order mark and a line end.
+        // So only printable ASCII octets are kept.
         let token = Zeroizing::new(octets.iter().copied().filter(u8::is_ascii_graphic).collect::<Vec<_>>());
         let credentials = [b"user=", login.as_bytes(), b"\x01auth=Bearer ", &token, b"\x01\x01"].concat();
         let response = Zeroizing::new(STANDARD.encode(Zeroizing::new(credentials).as_slice()) + "\r\n");

@@ -1,4 +1,5 @@
-//! Folders of an IMAP server: only the user's own ones, without the prefix of their namespace.
+//! Lists the folders on an IMAP server. Only the user's own folders are listed, and the namespace prefix is
+//! removed from their names.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +27,7 @@ struct Namespaces {
     foreign: Vec<String>,
 }
 
-/// Lists the folders, and the subscribed names without a folder.
+/// Lists the folders, and the subscribed names for which no folder exists.
 pub(super) async fn list(connection: &mut Connection) -> Result<Vec<ImapFolder>, ImapError> {
     let namespaces = match connection.can("NAMESPACE") {
         true => namespaces(&connection.command("NAMESPACE", "NAMESPACE").await?),

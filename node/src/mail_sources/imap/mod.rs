@@ -1,4 +1,4 @@
-//! Any IMAP server as a source of mail. Mailboxes are opened by EXAMINE, so nothing changes there.
+//! Any IMAP server as a source of mail. Mailboxes are opened by EXAMINE, so nothing changes on that server.
 //!
 //! Reading order: `response` (parses what servers send), `connection` (one connection: TLS, login, commands),
 //! `session` (reconnects when a server closes the connection or asks to try again later), `folders`,

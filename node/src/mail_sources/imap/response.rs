@@ -1,4 +1,5 @@
-//! Parses responses of IMAP servers (RFC 9051 §9), leniently: as values, without a grammar for each kind.
+//! Parses responses of IMAP servers (RFC 9051 §9). The parser is lenient: it reads each response as a list of
+//! generic values, without a grammar for each kind of response.
 
 /// A value in a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub(super) struct Response {
     pub(super) literals: Vec<Vec<u8>>,
 }
 
-/// Returns the length of the literal that a line without its ending announces.
+/// Returns the length of the literal that `line` announces. `line` must not include its line ending.
 pub(super) fn announced_literal(line: &[u8]) -> Option<u64> {
     let inner = line.strip_suffix(b"}")?;
     let digits = &inner[inner.iter().rposition(|octet| *octet == b'{')? + 1..];
@@ -56,7 +57,7 @@ pub(super) fn announced_literal(line: &[u8]) -> Option<u64> {
 }
 
 impl Response {
-    /// Parses all values of the response. The last ones may be missing if it is malformed.
+    /// Parses all values of the response. If the response is malformed, the last values may be missing.
     pub(super) fn values(self) -> Vec<Value> {
         let mut parser = Parser { rest: &self.line, literals: self.literals.into_iter() };
         parser.list(None, 0)
@@ -68,7 +69,8 @@ impl Response {
     }
 }
 
-/// Parentheses nested more deeply than this are ignored. The responses that are read need three levels.
+/// Parentheses nested more deeply than this are ignored. The responses that the import reads are nested at
+/// most three levels deep.
 const DEPTH: usize = 16;
 
 struct Parser<'a> {

@@ -1,5 +1,5 @@
-//! A session that survives its connections: when the server closes one, or asks to try again later, it waits
-//! and continues in the same mailbox.
+//! A session that can span several connections. When the server closes a connection or asks to try again
+//! later, the session waits, reconnects and continues in the same mailbox.
 
 use std::io::{self, Write as _};
 
@@ -27,7 +27,8 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Connects and logs in. A first attempt that fails is not repeated: its cause is often a wrong name.
+    /// Connects and logs in. If this first attempt fails, it is not retried, because the cause is often a
+    /// wrong host name.
     pub(super) async fn start(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {
         let connection = Some(Connection::open(&server, limit_octets).await?);
         Ok(Self { server, limit_octets, connection, opened: None })
@@ -62,7 +63,7 @@ impl Session {
             };
             match &error {
                 ImapError::Lost(_) => {
-                    // The connection made progress, so the backoff is reset: some servers close each
+                    // The connection made progress, so the backoff is reset. Some servers close each
                     // connection after a number of messages.
                     if self.connection.take().is_some_and(|connection| connection.texts > 0) {
                         wait = limits::IMPORT_FIRST_BACKOFF;
@@ -81,7 +82,8 @@ impl Session {
         }
     }
 
-    /// Returns the connection, or a new one with the same mailbox open.
+    /// Returns the current connection. If there is none, connects again and reopens the mailbox that was
+    /// open.
     async fn connected(&mut self) -> Result<&mut Connection, ImapError> {
         if self.connection.is_none() {
             let mut connection = Connection::open(&self.server, self.limit_octets).await?;
@@ -106,7 +108,7 @@ async fn examine(connection: &mut Connection, name: &str) -> Result<(u32, u64), 
         if values.get(2).is_some_and(|kind| kind.text().eq_ignore_ascii_case("EXISTS")) {
             messages = values[1].number().unwrap_or(0);
         }
-        // `* OK [UIDVALIDITY 7] text`: one atom because of its brackets.
+        // In `* OK [UIDVALIDITY 7] text`, the response code is parsed as one atom because of its brackets.
         let code = values.get(2).map(|code| code.text().to_ascii_uppercase()).unwrap_or_default();
         if let Some(number) = code.strip_prefix("[UIDVALIDITY ") {
             uid_validity = number.trim_end_matches(']').parse().unwrap_or(0);

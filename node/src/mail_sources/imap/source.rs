@@ -27,13 +27,13 @@ pub(crate) struct ImapSource {
 impl ImapSource {
     /// Connects and logs in. Messages of more than `limit_octets` are listed, but not read.
     pub(crate) async fn connect(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {
-        // A message can be longer than the size that the server reports.
+        // The limit is doubled, because a message can be longer than the size that the server reports.
         let session = Session::start(server, limit_octets.saturating_mul(2)).await?;
         Ok(Self { session, folders: Vec::new(), opened: String::new() })
     }
 
-    /// Reads messages with one command. After a lost connection only the rest is requested. Messages that were
-    /// deleted since are missing.
+    /// Reads messages with one command. After a lost connection, only the messages that have not arrived yet
+    /// are requested. Messages that were deleted after they were listed are missing from the result.
     async fn fetch(&mut self, messages: &[ListedMessage]) -> anyhow::Result<HashMap<u32, SourceMessage>> {
         let mut found = HashMap::new();
         let fetch = async |connection: &mut Connection| {

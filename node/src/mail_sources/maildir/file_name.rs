@@ -11,7 +11,8 @@ pub(super) fn split(name: &str) -> (&str, &str) {
     SEPARATORS.iter().find_map(|separator| name.split_once(separator)).unwrap_or((name, ""))
 }
 
-/// Returns the IMAP flags for the letters. Lower-case letters are numbers of keywords, `a` being 0.
+/// Returns the IMAP flags for the letters. Each lower-case letter stands for a keyword number: `a` is 0, `b`
+/// is 1, and so on.
 pub(super) fn flags(letters: &str, keywords: &BTreeMap<u8, String>) -> Vec<String> {
     let flag = |letter: u8| match letter {
         b'S' => Some("\\Seen"),
@@ -26,7 +27,7 @@ pub(super) fn flags(letters: &str, keywords: &BTreeMap<u8, String>) -> Vec<Strin
     letters.bytes().filter_map(flag).map(str::to_owned).collect()
 }
 
-/// Returns when the message was written, by the seconds at the beginning of its name.
+/// Returns when the message was written, according to the Unix time at the beginning of its file name.
 pub(super) fn seconds(unique: &str) -> Option<i64> {
     let digits = unique.split(|character: char| !character.is_ascii_digit()).next()?;
     // Ten digits cover the years 2001 to 2286. Numbers of another length are not timestamps.

@@ -1,5 +1,5 @@
-//! Finds the folders of a Maildir. In Maildir++ `.a.b` is the folder `b` below `a`; elsewhere folders are
-//! nested.
+//! Finds the folders of a Maildir. In Maildir++ `.a.b` is the folder `b` below `a`; in other layouts,
+//! subfolders are nested directories.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ fn add_inferiors(path: &Path, levels: &[String], found: &mut Vec<MaildirFolder>)
         if is_maildir(&path) && levels.iter().all(|level| !level.is_empty()) {
             found.push(MaildirFolder { levels: levels.clone(), path: path.clone() });
         }
-        // Maildir++ has no folders within folders.
+        // In Maildir++, folder directories are never nested in each other.
         if !name.starts_with('.') {
             add_inferiors(&path, &levels, found)?;
         }
@@ -69,7 +69,7 @@ fn add_inferiors(path: &Path, levels: &[String], found: &mut Vec<MaildirFolder>)
     Ok(())
 }
 
-/// Decodes one level of a name: modified UTF-7, or UTF-8 with Dovecot's `mailbox_list_utf8`. Its plugin
+/// Decodes one level of a name: modified UTF-7, or UTF-8 with Dovecot's `mailbox_list_utf8`. Dovecot's plugin
 /// `listescape` writes separators as `\2e`.
 pub(super) fn decode_level(name: &str) -> String {
     let name = decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or_else(|_| name.to_owned());

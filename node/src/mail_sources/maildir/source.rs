@@ -18,8 +18,8 @@ use crate::mail_sources::source::{
 };
 use crate::mail_sources::text;
 
-/// If a file's modification time is more than this after the time in its name, the file counts as copied, and
-/// the time in its name is used. Copying files without preserving their times makes all of them look new.
+/// If a file's modification time is later than the time in its name by more than this, the file is assumed to
+/// have been copied without preserving its time. The time in the name is then used instead.
 const COPIED_AFTER_SECONDS: i64 = 24 * 60 * 60;
 
 /// First octets of files that a plugin of Dovecot has compressed or encrypted.
@@ -88,7 +88,7 @@ impl Maildir {
     }
 
     /// Follows symbolic links. A link that leaves the Maildir must lead to a file of the Maildir's owner. The
-    /// import runs as root, so a user could otherwise make it copy any file into that user's mailbox.
+    /// import runs as root, so a user could otherwise make the import copy any file into that user's mailbox.
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         let target = path.canonicalize()?;
         if !target.starts_with(&self.real_root) {
@@ -247,7 +247,7 @@ mod tests {
         let mut source = Maildir::open(root).expect("a Maildir");
         assert_eq!(source.folders().await.expect("lists").len(), 1);
         let listed = source.open(0).await.expect("opens");
-        // Another client changes a flag in between.
+        // Another client changes a flag between the listing and the read.
         fs::rename(root.join("new/1700000003.c.host"), root.join("cur/1700000003.c.host:2,S"))
             .expect("renamed");
         let read = source.read(&listed).await.expect("reads");

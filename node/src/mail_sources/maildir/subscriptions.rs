@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 use super::folders::decode_level;
 
-/// Returns the subscribed names as levels, or `None` if there is no such file.
+/// Returns the subscribed names, each split into its levels, or `None` if there is no subscriptions file.
 pub(super) fn read(root: &Path) -> anyhow::Result<Option<Vec<Vec<String>>>> {
     for name in ["subscriptions", "courierimapsubscribed"] {
         match fs::read(root.join(name)) {

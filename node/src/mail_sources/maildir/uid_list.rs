@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::file_name;
 
-/// Parses the file. Returns the UID of each unique name; nothing if its form is unknown.
+/// Parses the file. Returns the UID of each unique name. The result is empty if the file's format is unknown.
 pub(super) fn parse(file: &str) -> HashMap<&str, u32> {
     let mut lines = file.lines();
     let version = lines.next().and_then(|head| head.split(' ').next());

@@ -1,5 +1,5 @@
-//! Finds mbox files below a folder. The file `a` has its inferior folders in `a.sbd` (Thunderbird) or in a
-//! folder of any other name.
+//! Finds mbox files below a folder. Thunderbird keeps the subfolders of the file `a` in the directory
+//! `a.sbd`. Any other directory becomes a name level of its own.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -11,14 +11,14 @@ use sterna_storage::limits::MAILBOX_NAME_LEVELS;
 /// Names of files that contain the INBOX.
 const INBOX: [&str; 4] = ["inbox", "mbox", "mailbox", "new"];
 
-/// A file with its name as a folder.
+/// An mbox file, and the name of the mail folder that it contains.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MboxFile {
     pub(super) levels: Vec<String>,
     pub(super) path: PathBuf,
 }
 
-/// Returns the file, or all mbox files below the folder.
+/// Returns `path` itself if it is a file, otherwise all mbox files below it.
 pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MboxFile>> {
     if !path.is_dir() {
         if !is_mbox(path)? {

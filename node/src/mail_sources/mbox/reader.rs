@@ -8,25 +8,25 @@ use sterna_storage::types::Timestamp;
 use super::quoting::Quoting;
 use super::separator;
 
-/// Longest piece of a line that is looked at as a whole, in octets.
+/// Lines are read in pieces of at most this many octets.
 const PIECE_OCTETS: u64 = 64 * 1024;
 
 /// A message as it is in the file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RawMessage {
-    /// Where its separator begins.
+    /// Offset of the message's separator line in the file.
     pub(super) offset: u64,
-    /// Date of its separator.
+    /// The date in the message's separator line.
     pub(super) date: Option<Timestamp>,
     pub(super) size_octets: u64,
-    /// Its text without quoting; empty if it is larger than the limit.
+    /// The message's text with `From ` quoting removed; empty if the message is larger than the limit.
     pub(super) text: Vec<u8>,
 }
 
 /// Reads messages one after the other.
 pub(super) struct Reader<R> {
     input: BufReader<R>,
-    /// Octets consumed, without `pending`.
+    /// Number of octets consumed, not counting the lines in `pending`.
     offset: u64,
     /// Lines that were read ahead, in reverse order: the last element is the next line.
     pending: Vec<Vec<u8>>,
@@ -72,7 +72,7 @@ impl<R: Read + Seek> Reader<R> {
         Ok(Some(message))
     }
 
-    /// Reads a line, or a piece of a long one. Empty at the end of the file.
+    /// Reads a line, or a piece of a long line. The result is empty at the end of the file.
     fn line(&mut self) -> io::Result<Vec<u8>> {
         let line = match self.pending.pop() {
             Some(line) => line,
@@ -108,7 +108,7 @@ impl<R: Read + Seek> Reader<R> {
     }
 
     /// Reads as many octets of body as the Content-Length field says, provided that the next message or the
-    /// end of the file follows them. Such a body is not quoted.
+    /// end of the file follows them. In such a body, lines that begin with `From ` are not quoted.
     fn read_by_length(&mut self, message: &mut RawMessage) -> io::Result<bool> {
         let Some(length) = content_length(&message.text).filter(|length| *length <= self.limit_octets) else {
             return Ok(false);

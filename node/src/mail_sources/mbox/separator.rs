@@ -3,9 +3,9 @@
 use sterna_storage::types::Timestamp;
 use sterna_storage::types::calendar::{Day, MONTHS};
 
-/// Returns the date of a separator. It has an English month, a day, a time and a year, in this order, and
-/// after the time possibly a time zone; without one it is in UTC. `None` if the line is a text that begins
-/// with `From `.
+/// Returns the date in a separator line. The date consists of an English month, a day, a time and a year, in
+/// this order. A time zone may follow the time; the default is UTC. Returns `None` if the line is ordinary
+/// text that begins with `From `.
 pub(super) fn date(line: &[u8]) -> Option<Timestamp> {
     let line = String::from_utf8_lossy(line.strip_prefix(b"From ")?).into_owned();
     let words: Vec<&str> = line.split_ascii_whitespace().collect();
@@ -28,7 +28,7 @@ fn seconds(time: &str) -> Option<i64> {
     (hour < 24).then_some(i64::from(hour) * 3600 + i64::from(minute) * 60 + i64::from(second))
 }
 
-/// Parses a numeric time zone such as `+0100`, in seconds.
+/// Parses a numeric time zone such as `+0100`, and returns its offset in seconds.
 fn offset(word: &str) -> Option<i64> {
     let (sign, digits) = match word.split_at_checked(1)? {
         ("+", digits) => (1, digits),
@@ -39,7 +39,7 @@ fn offset(word: &str) -> Option<i64> {
     Some(sign * (number / 100 * 3600 + number % 100 * 60))
 }
 
-/// Returns whether the line is a header field, as the first line of a message is.
+/// Returns whether the line is a header field. The first line of a message must be one.
 pub(super) fn is_field(line: &[u8]) -> bool {
     let name = line.split(|octet| *octet == b':').next().unwrap_or_default();
     name.len() < line.len() && !name.is_empty() && name.iter().all(|octet| octet.is_ascii_graphic())

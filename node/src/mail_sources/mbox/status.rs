@@ -18,7 +18,7 @@ const OF_FILE: [&str; 11] = [
     "X-Evolution",
 ];
 
-/// Flags of a message, and whether the message is deleted and only remains in the file until the file is
+/// Flags of a message, and whether the message is deleted and only waits to be removed when the file is
 /// compacted.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {

@@ -1,5 +1,5 @@
-//! `CAPABILITY` (RFC 5804 §2.4): one capability per line, then `OK`. Sent unasked after the connection opens
-//! and after STARTTLS.
+//! `CAPABILITY` (RFC 5804 §2.4): one capability per line, then `OK`. The server also sends this list
+//! unsolicited after the connection opens and after STARTTLS.
 
 use bytes::BytesMut;
 use sterna_gateway::limits::SIEVE_REDIRECTS;
@@ -23,7 +23,7 @@ pub(in crate::managesieve) fn capabilities(session: &Session, output: &mut Bytes
         capability("STARTTLS", None, output);
     }
     capability("NOTIFY", Some("mailto"), output);
-    // The address lists have URNs as names (RFC 6134 §2.8).
+    // Address lists are named by URNs (RFC 6134 §2.8).
     capability("EXTLISTS", Some("urn"), output);
     capability("MAXREDIRECTS", Some(&SIEVE_REDIRECTS.to_string()), output);
     capability("UNAUTHENTICATE", None, output);

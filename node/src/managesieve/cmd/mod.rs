@@ -1,4 +1,4 @@
-//! Effects of the commands.
+//! Implements the commands.
 
 mod authenticate;
 mod capability;

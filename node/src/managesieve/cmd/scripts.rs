@@ -7,7 +7,8 @@ use sterna_gateway::sieve::Script;
 use crate::managesieve::codec::{ResponseCode, literal, no, ok, quoted};
 use crate::managesieve::session::{ScriptRequest, ScriptResult};
 
-/// Returns the request of HAVESPACE, unless a script of that size is too long.
+/// Returns the request for HAVESPACE. If a script of that size would be too long, writes the error and
+/// returns `None`.
 pub(super) fn have_space(name: String, octets: u64, output: &mut BytesMut) -> Option<ScriptRequest> {
     if octets > SIEVE_SCRIPT_OCTETS as u64 {
         too_long(output);
@@ -16,13 +17,13 @@ pub(super) fn have_space(name: String, octets: u64, output: &mut BytesMut) -> Op
     Some(ScriptRequest::CheckSpace(name))
 }
 
-/// Returns the request of PUTSCRIPT, unless the script is invalid.
+/// Returns the request for PUTSCRIPT. If the script is invalid, writes the error and returns `None`.
 pub(super) fn put(name: String, script: Option<Vec<u8>>, output: &mut BytesMut) -> Option<ScriptRequest> {
     let text = checked(Some(&name), script, output)?;
     Some(ScriptRequest::Store(name, text))
 }
 
-/// Returns a valid script; otherwise writes the error with its line.
+/// Returns the script if it is valid. Otherwise writes the error with its line number.
 pub(super) fn checked(name: Option<&str>, script: Option<Vec<u8>>, output: &mut BytesMut) -> Option<String> {
     let Some(script) = script else {
         too_long(output);

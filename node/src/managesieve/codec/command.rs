@@ -11,7 +11,7 @@ pub enum Command {
     Authenticate {
         /// SASL mechanism.
         mechanism: String,
-        /// In base64.
+        /// The client's initial response, in base64.
         initial_response: Option<Vec<u8>>,
     },
     /// `STARTTLS`
@@ -30,7 +30,7 @@ pub enum Command {
     PutScript(String, Option<Vec<u8>>),
     /// `LISTSCRIPTS`
     ListScripts,
-    /// `SETACTIVE name`; an empty name deactivates.
+    /// `SETACTIVE name`; an empty name deactivates the active script.
     SetActive(String),
     /// `GETSCRIPT name`
     GetScript(String),

@@ -13,17 +13,17 @@ pub enum Argument {
     Word(String),
     /// A string.
     Text(Vec<u8>),
-    /// A string over [`SIEVE_SCRIPT_OCTETS`]; it was dropped.
+    /// A string that was dropped because it is longer than [`SIEVE_SCRIPT_OCTETS`].
     TooLong,
 }
 
 /// Why the input is not a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The line was dropped, and the next one can be read.
+    /// The line has a syntax error and was dropped. The next line can be read.
     #[error("syntax error")]
     Syntax,
-    /// The end of the command is unknown: the connection must be closed.
+    /// The line is too long. The end of the command is unknown, so the connection must be closed.
     #[error("line too long")]
     LineTooLong,
 }
@@ -34,7 +34,7 @@ struct Literal {
     text: Option<Vec<u8>>,
 }
 
-/// Collects one command at a time, in pieces as they arrive.
+/// Assembles one command at a time from pieces of input as they arrive.
 #[derive(Default)]
 pub struct CommandDecoder {
     arguments: Vec<Argument>,
@@ -70,7 +70,7 @@ impl CommandDecoder {
         }
     }
 
-    /// Reads an open literal. Returns `false` if more input is needed.
+    /// Continues reading the current literal. Returns `false` if more input is needed.
     fn read_literal(&mut self, buffer: &mut BytesMut) -> bool {
         let Some(literal) = &mut self.literal else { return true };
         let piece = buffer.split_to(literal.octets_left.min(buffer.len()));
@@ -133,7 +133,8 @@ fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Parses `{number+}` at the end of a line; also without the plus sign, which clients may forget.
+/// Parses `{number+}` at the end of a line. Also accepts `{number}`, because clients may forget the plus
+/// sign.
 fn literal_octets(rest: &[u8]) -> Option<usize> {
     let inner = rest.trim_ascii_end().strip_prefix(b"{")?.strip_suffix(b"}")?;
     let digits = inner.strip_suffix(b"+").unwrap_or(inner);

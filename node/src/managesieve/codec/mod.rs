@@ -1,4 +1,4 @@
-//! Octets to commands, and replies to octets.
+//! Decodes commands from octets, and encodes replies.
 
 mod command;
 mod decoder;

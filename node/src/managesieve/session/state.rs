@@ -46,7 +46,7 @@ pub(in crate::managesieve) enum State {
 }
 
 impl Session {
-    /// Starts a session and writes the greeting: the capabilities, unasked (RFC 5804 §1.7).
+    /// Starts a session and writes the greeting, which is the list of capabilities (RFC 5804 §1.7).
     pub fn new(facts: ConnectionInfo, output: &mut BytesMut) -> Self {
         let session = Self { facts, state: State::NotAuthenticated, errors: 0, failed_logins: 0 };
         cmd::capabilities(&session, output);
@@ -77,19 +77,19 @@ impl Session {
         self.facts.mechanisms = mechanisms;
     }
 
-    /// Continues after the TLS handshake. The capabilities follow unasked (RFC 5804 §2.2).
+    /// Continues after the TLS handshake. Sends the capabilities again, unsolicited (RFC 5804 §2.2).
     pub fn tls_started(&mut self, output: &mut BytesMut) {
         self.facts.is_secure = true;
         self.state = State::NotAuthenticated;
         cmd::capabilities(self, output);
     }
 
-    /// Ends [`Step::LogIn`]: the SASL exchange continues.
+    /// Reports the result of [`Step::LogIn`] if the SASL exchange continues with another challenge.
     pub fn login_continues(&mut self, next: NextChallenge, output: &mut BytesMut) {
         cmd::challenge(self, next.exchange, &next.text, output);
     }
 
-    /// Ends [`Step::LogIn`]. Too many failed logins close the session.
+    /// Reports the final result of [`Step::LogIn`]. Too many failed logins close the session.
     pub fn login_ended(&mut self, result: Result<(), LoginRefusal>, output: &mut BytesMut) -> Step {
         let Err(refusal) = result else {
             self.state = State::Authenticated;
@@ -110,7 +110,7 @@ impl Session {
         Step::Close
     }
 
-    /// Ends [`Step::Scripts`].
+    /// Reports the result of [`Step::Scripts`], and writes the reply.
     pub fn answer(&mut self, result: ScriptResult, output: &mut BytesMut) {
         if let State::Working(request) = std::mem::replace(&mut self.state, State::Authenticated) {
             cmd::answer(&request, result, output);
@@ -127,7 +127,7 @@ impl Session {
         self.facts.offers_tls && !self.facts.is_secure && matches!(self.state, State::NotAuthenticated)
     }
 
-    /// Rejects an invalid command. Too many of them close the session.
+    /// Rejects an invalid command. Too many invalid commands close the session.
     pub(in crate::managesieve) fn error(&mut self, text: &str, output: &mut BytesMut) -> Step {
         self.errors += 1;
         if self.errors >= MANAGESIEVE_ERRORS {

@@ -67,7 +67,7 @@ impl Model<'_> {
         }
     }
 
-    /// Returns the message whose subject is that of the thread.
+    /// Returns the message that provides the subject of the thread.
     fn face(&self, node: usize) -> usize {
         let first = self.nodes[node].children.iter().copied().min_by_key(|child| self.key(*child));
         self.nodes[node].message.unwrap_or_else(|| self.face(first.expect("has children")))
