@@ -1,4 +1,4 @@
-//! Metrics of the storage layer. They are recorded through the facade `metrics`, which drops them if the
+//! Metrics of the storage layer. They are recorded through the `metrics` crate, which drops them if the
 //! process has no recorder. Each label has a fixed set of values.
 
 use std::time::Duration;
@@ -14,7 +14,8 @@ const INDEX_PARTS_DAMAGED: &str = "sterna_search_index_damaged_total";
 /// Upper bounds of the buckets for durations, in seconds.
 pub const DURATION_BUCKETS: [f64; 8] = [0.001, 0.005, 0.02, 0.1, 0.5, 2.0, 10.0, 60.0];
 
-/// Describes the metrics to the recorder, and creates those that may stay at zero.
+/// Describes the metrics to the recorder, and registers the metrics that might otherwise never appear because
+/// they stay at zero.
 pub fn describe() {
     describe_histogram!(COMMIT_SECONDS, "Duration of commits of this process to the metadata, by result");
     describe_counter!(
@@ -38,7 +39,7 @@ pub(crate) fn commit_ended<T>(outcome: &Result<T>, duration: Duration) {
     histogram!(COMMIT_SECONDS, "result" => result).record(duration);
 }
 
-/// Records that a part of the search index could not be read, and is written anew.
+/// Records that a part of the search index could not be read, and will be rewritten.
 pub(crate) fn index_part_damaged() {
     counter!(INDEX_PARTS_DAMAGED).increment(1);
 }

@@ -1,5 +1,5 @@
-//! Stores by day what this system has observed about the mail and mail hosts of other domains, until it is
-//! reported to those domains. The caller defines the content.
+//! Stores this system's observations about the mail and mail hosts of other domains, grouped by day, until
+//! they are reported to those domains. The caller defines the content.
 
 use bytes::Bytes;
 
@@ -14,13 +14,13 @@ use crate::types::OperationId;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Observed {
-    /// Messages with the domain in their author's address (DMARC).
+    /// Messages that have the domain in their From address (DMARC).
     Messages = 3,
     /// Connections to a domain's mail hosts (TLS).
     Connections = 4,
 }
 
-/// A domain with observations of a past day.
+/// A domain with observations from a day that has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueReport {
     /// The day, counted from 1970.
@@ -41,7 +41,7 @@ impl ObservationStore {
         Self { database }
     }
 
-    /// Adds observations about domains to those of the present day. Each content must be shorter than
+    /// Adds observations about domains under the current day. Each content must be shorter than
     /// [`crate::limits::VALUE_OCTETS`], and the whole batch must fit into one transaction.
     pub async fn add(&self, kind: Observed, batch: &[(String, Bytes)]) -> Result<()> {
         let ids: Vec<OperationId> = batch.iter().map(|_| OperationId::random()).collect();
@@ -55,8 +55,8 @@ impl ObservationStore {
         self.database.run_idempotent(add).await
     }
 
-    /// Returns the next domain with observations of a past day. Pass the previous result as `last` to
-    /// continue after it.
+    /// Returns the next domain with observations from a day that has ended. Pass the previous result as
+    /// `last` to continue after it.
     pub async fn next_due(&self, kind: Observed, last: Option<&DueReport>) -> Result<Option<DueReport>> {
         let today = self.database.now().await?.day();
         let begin = last.map_or_else(|| prefix(kind), |last| range_of(kind, last).end);

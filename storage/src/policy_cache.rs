@@ -85,7 +85,7 @@ impl PolicyCache {
             }
             let delete = self.database.run(async |tx: &mut Transaction| {
                 for key in &expired {
-                    // It may have been replaced meanwhile.
+                    // Read the policy again, because it may have been replaced meanwhile.
                     if tx.get(key).await?.is_some_and(|value| is_expired(&value)) {
                         tx.clear(key.clone());
                     }

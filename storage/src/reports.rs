@@ -18,9 +18,9 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ReportKind {
-    /// Messages in the name of a domain (DMARC).
+    /// Messages that claim to be from a domain (DMARC).
     Dmarc = 1,
-    /// Connections to its mail hosts (TLS).
+    /// Connections to a domain's mail hosts (TLS).
     Tls = 2,
 }
 
@@ -62,8 +62,8 @@ impl ReportStore {
         self.database.run_idempotent(store).await
     }
 
-    /// Reads the reports that arrived within `age`, the oldest first, a part at a time. Pass the returned key to get the
-    /// next part; `None` at the end.
+    /// Reads the reports that arrived at most `age` ago, oldest first, one page at a time. Pass the returned
+    /// key to get the next page. The key is `None` after the last page.
     pub async fn read(
         &self,
         kind: ReportKind,

@@ -1,12 +1,12 @@
-//! Spans: parts of the work and how long they took, for tracing systems. They cost next to nothing unless the process
-//! exports them.
+//! Spans: timed units of work, for tracing systems. Spans cost almost nothing unless the process exports
+//! them.
 
 use std::fmt::Display;
 
 use tracing::Span;
 use tracing::field::Empty;
 
-/// Target of all spans. No log line has it.
+/// The `tracing` target of all spans. No log line uses this target.
 pub const TARGET: &str = "sterna_spans";
 
 /// Starts a span with the name `part operation`, such as `imap fetch`. Neither argument may contain text from

@@ -1,5 +1,5 @@
-//! Simple in-memory engine: a map of versions. Reference for testing the other engines, and store for the
-//! unit tests of higher layers. Not persistent.
+//! Simple in-memory engine: a map of versions. It is the reference in tests of the other engines, and the
+//! store in unit tests of higher layers. It is not persistent.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ struct MemoryState {
 /// Values of a key, ascending by version; `None` where it was deleted.
 type History = Vec<(u64, Option<Bytes>)>;
 
-/// Ranges written by a recent commit, and when.
+/// The key ranges that a recent commit wrote, and the time of that commit.
 struct RecentCommit {
     version: u64,
     at: Instant,

@@ -6,9 +6,9 @@
 //! [`range_reader`] (what callers use), [`clock`] (the clock by which stored data expires), `data_loss` (ids
 //! skipped after a data loss), [`idempotency`] (results stored under operation ids), [`data_format`] (which
 //! forms of stored data all nodes read), [`database`] with `retry` (runs transaction closures) and
-//! `commit_activity` (whether commits work), [`lease`] (elects a node for background work), then the engines;
-//! `replica_database` and `replica_observer` (read a node's own replica like a database, and observe its
-//! changes).
+//! `commit_activity` (tracks whether commits succeed), [`lease`] (elects a node for background work), the
+//! engines, `replica_database` (reads a node's own replica like a database) and `replica_observer` (observes
+//! the changes of that replica).
 
 pub mod key;
 pub mod range;

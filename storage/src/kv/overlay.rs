@@ -24,7 +24,7 @@ pub(super) enum Entry {
 }
 
 impl Entry {
-    /// Returns the key's value, given the stored one.
+    /// Returns the key's value, given the value that the engine has stored.
     pub(super) fn apply_to(&self, beneath: Option<Bytes>) -> Result<Option<Bytes>> {
         match self {
             Self::Value(value) => Ok(Some(value.clone())),
@@ -43,7 +43,8 @@ impl Entry {
 #[derive(Debug, Default)]
 pub(super) struct Overlay {
     entries: BTreeMap<Bytes, Entry>,
-    // Cleared ranges, begin to end; disjoint, and merged where they touch. `entries` take precedence.
+    // Cleared ranges, as a map from `begin` to `end`. The ranges are disjoint, and adjacent ones are merged.
+    // `entries` takes precedence over this map.
     cleared: BTreeMap<Bytes, Bytes>,
 }
 
@@ -93,7 +94,7 @@ impl Overlay {
         self.cleared.insert(begin, end);
     }
 
-    /// Returns the effect on this key, ignoring cleared ranges.
+    /// Returns the transaction's effect on this key, ignoring cleared ranges.
     pub(super) fn entry(&self, key: &[u8]) -> Option<&Entry> {
         self.entries.get(key)
     }
@@ -147,7 +148,7 @@ impl Overlay {
     }
 }
 
-/// Whether no key can be within the bounds. `BTreeMap::range` panics on some such bounds.
+/// Whether no key can be within the bounds. `BTreeMap::range` panics on some of these empty intervals.
 fn is_void(begin: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
     match (begin, end) {
         (Bound::Included(begin), Bound::Excluded(end)) => begin >= end,

@@ -80,7 +80,7 @@ pub struct RangeOptions {
 }
 
 impl RangeOptions {
-    /// Reads all pairs without a read conflict.
+    /// Options that read all pairs without a read conflict.
     pub const SNAPSHOT: Self = Self { limit: None, reverse: false, snapshot: true };
 }
 

@@ -25,7 +25,7 @@ pub struct RangeReader<'t> {
     range: KeyRange,
     options: RangeOptions,
     returned: usize,
-    // Last key processed, returned or not.
+    // Last key that was processed, whether or not it was returned to the caller.
     last_key: Option<Bytes>,
     ended: bool,
     // `unfetched` is the part of the range not fetched yet. `chunk` holds the fetched pairs, in reverse
@@ -69,7 +69,8 @@ impl<'t> RangeReader<'t> {
         Ok(None)
     }
 
-    /// Reads all remaining pairs into memory: for ranges known to be small, or with a limit.
+    /// Reads all remaining pairs into memory. Use it only if the range is known to be small or the read has a
+    /// limit.
     pub async fn collect(mut self) -> Result<Vec<(Bytes, Bytes)>> {
         let mut pairs = Vec::new();
         while let Some(pair) = self.next().await? {
@@ -78,7 +79,8 @@ impl<'t> RangeReader<'t> {
         Ok(pairs)
     }
 
-    /// Returns the next key of the engine or the overlay, with its value unless deleted.
+    /// Returns the next key of the engine or the overlay, with its value, or with `None` if the key is
+    /// deleted.
     fn merge_one(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>> {
         let (mut begin, mut end) =
             (Bound::Included(&self.range.begin[..]), Bound::Excluded(&self.range.end[..]));
@@ -102,7 +104,7 @@ impl<'t> RangeReader<'t> {
         Ok(Some((key.clone(), entry.apply_to(beneath)?)))
     }
 
-    /// Fetches the next chunk of the range that this transaction has not cleared.
+    /// Fetches the next chunk of the range, skipping the parts that this transaction has cleared.
     async fn fetch(&mut self) -> Result<()> {
         // `unfetched` stays unchanged until the chunk has arrived, so that the next call can continue after
         // an error or a cancellation.

@@ -21,7 +21,7 @@ pub trait Record: Serialize + DeserializeOwned {
         out.into()
     }
 
-    /// Returns whether a newer release wrote the record, in a version that this one cannot decode.
+    /// Returns whether a newer release wrote the record, in a version that this release cannot decode.
     fn is_newer(value: &[u8]) -> bool {
         value.first().is_some_and(|version| *version > Self::VERSION)
     }

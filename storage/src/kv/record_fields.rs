@@ -1,11 +1,12 @@
-//! Reads a struct in postcard format that may have been written before its last fields existed.
+//! Reads a struct in postcard format. The input may have been written before the struct's last fields were
+//! added.
 
 use postcard::{Deserializer as Postcard, Error, Result};
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, SeqAccess, Visitor};
 
 /// Decodes a struct. If the input ends early, the missing fields get their `#[serde(default)]`; a missing
-/// field without a default is an error. Octets after the last known field are ignored: a later version wrote
-/// them.
+/// field without a default is an error. Octets after the last known field are ignored, because they are
+/// fields that a later release added.
 pub(super) fn read<T: DeserializeOwned>(input: &[u8]) -> Result<T> {
     T::deserialize(Fields { input, left: 0 })
 }

@@ -2,11 +2,12 @@
 
 use super::lsm::write_batch::WriteBatch;
 
-/// Receives the writes of a member. Called before the next entry is applied, so it must be quick.
+/// Receives the writes that a member applies. Its methods are called before the next entry is applied, so
+/// they must return quickly.
 pub(crate) trait ReplicaObserver: Send + Sync {
-    /// These writes were applied. They are committed.
+    /// Called after the writes in `batch` were applied. These writes are committed.
     fn applied(&self, batch: &WriteBatch);
 
-    /// A snapshot has replaced the whole state.
+    /// Called after a snapshot has replaced the whole state.
     fn replaced(&self);
 }

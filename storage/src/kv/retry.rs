@@ -1,5 +1,5 @@
-//! Retry policy for transactions: back off and retry, or return the error. Retries are limited by count,
-//! or by time once the outcome of a commit is unknown.
+//! Retry policy for transactions: back off and retry, or return the error. The number of retries is limited.
+//! Once the outcome of a commit is unknown, a time limit applies instead.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(super) struct RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// For closures that change nothing more if an earlier run was committed.
+    /// Creates the policy for idempotent closures, which change nothing more if an earlier run was committed.
     pub(super) fn idempotent() -> Self {
         Self { repeatable: true, ..Self::default() }
     }
@@ -50,7 +50,8 @@ impl RetryPolicy {
             }
             _ => {}
         }
-        // The first retry starts at once: most conflicts are over by then.
+        // The first retry starts without a backoff, because the conflicting transaction has usually finished
+        // already.
         if self.runs > 1 {
             let most =
                 if is_conflict { limits::CONFLICT_BACKOFF_MAX } else { limits::COMMIT_UNKNOWN_BACKOFF_MAX };

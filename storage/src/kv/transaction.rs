@@ -1,5 +1,5 @@
-//! An optimistic transaction: reads at one version, sees its own writes, commits or fails with a conflict.
-//! Limits are checked here for all engines; conflicts are detected by the engine.
+//! An optimistic transaction: it reads at one version, sees its own writes, and either commits or fails with
+//! a conflict. Limits are checked here for all engines; conflicts are detected by the engine.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -29,7 +29,7 @@ pub struct Transaction {
     commit: CommitRequest,
     started: Option<Instant>,
     octets: usize,
-    // First invalid write; returned by `commit`.
+    // Error of the first invalid write. `commit` returns this error.
     first_error: Option<Error>,
 }
 
@@ -45,9 +45,9 @@ impl Transaction {
     }
 
     /// Returns whether stored data may use a form that `format` introduced. That is allowed once every node
-    /// of the cluster can read the format; stopped nodes count, removed nodes do not. Until then, during an
-    /// upgrade, the caller writes the earlier form, which all releases read. Once this function has returned
-    /// true, no node can go back to a release that cannot read the format.
+    /// of the cluster can read the format; stopped nodes count, removed nodes do not. Until then (that is,
+    /// during an upgrade) the caller writes the earlier form, which all releases read. Once this function has
+    /// returned true, no node can go back to a release that cannot read the format.
     ///
     /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
     /// which has no node list, only running nodes count.
@@ -55,7 +55,7 @@ impl Transaction {
         self.formats.includes(format)
     }
 
-    /// Returns the version of all reads. The first read determines it.
+    /// Returns the version at which this transaction reads. The first read determines the version.
     pub async fn read_version(&mut self) -> Result<Version> {
         if let Some(version) = self.commit.read_version {
             self.check_age()?;
@@ -78,8 +78,8 @@ impl Transaction {
         self.read(key, true).await
     }
 
-    /// Returns the values of several keys in their order. They are read at the same time, because each read
-    /// may be a round trip to another node. If `snapshot` is true, no read conflicts are added.
+    /// Returns the values of several keys in the order of `keys`. The keys are read at the same time, because
+    /// each read may be a round trip to another node. If `snapshot` is true, no read conflicts are added.
     pub async fn get_many(&mut self, keys: &[Bytes], snapshot: bool) -> Result<Vec<Option<Bytes>>> {
         for key in keys {
             validation::check_key(key)?;
@@ -140,7 +140,7 @@ impl Transaction {
     }
 
     /// Lowers the unsigned 64-bit little-endian number stored under the key to at most `value`; an absent key
-    /// is set to it.
+    /// is set to `value`.
     pub fn min(&mut self, key: impl Into<Bytes>, value: u64) {
         let key = key.into();
         self.fold(key.clone(), Atomic::Min(value), Mutation::Min(key, value));
@@ -191,15 +191,15 @@ impl Transaction {
         Ok(self.engine.watch(Bytes::copy_from_slice(key), at))
     }
 
-    /// Size of the pending commit in octets, including conflict ranges, for callers that write in batches.
-    /// The limit is [`crate::limits::TRANSACTION_OCTETS`].
+    /// Returns the size of the pending commit in octets, including conflict ranges, for callers that write in
+    /// batches. The limit is [`crate::limits::TRANSACTION_OCTETS`].
     pub fn written_octets(&self) -> usize {
         self.octets
     }
 
     /// Commits the transaction. After `TooLarge`, `Invalid`, `TooOld`, `Conflict`, `Overloaded`, `DiskFull`
     /// and `Unavailable` nothing was changed. A read-only transaction always succeeds, since all its reads
-    /// have one version.
+    /// were made at the same version.
     pub async fn commit(mut self) -> Result<Committed> {
         if let Some(error) = self.first_error.take() {
             return Err(error);

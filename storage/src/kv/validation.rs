@@ -1,5 +1,5 @@
-//! Validates keys, values and the size of transactions. Applies to all engines, and to commits received from
-//! other nodes.
+//! Validates keys, values and the size of transactions. The same checks apply to all engines, and to commits
+//! received from other nodes.
 
 use super::engine::{CommitRequest, Mutation};
 use super::key::subspace;
@@ -10,7 +10,7 @@ use crate::{Error, Result, limits};
 pub(crate) const OVERHEAD_OCTETS: usize = 16;
 
 impl Mutation {
-    /// Octets that count towards the transaction's limit.
+    /// Returns the number of octets that count towards the transaction's size limit.
     pub(crate) fn octets(&self) -> usize {
         let octets = match self {
             Self::Set(key, value) => key.len() + value.len(),

@@ -1,4 +1,4 @@
-//! Registry of watched keys. Each engine has one.
+//! Registry of watched keys. Each engine has its own registry.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::{Error, Result, limits};
 #[derive(Default)]
 pub(crate) struct WatchRegistry {
     keys: Mutex<HashMap<Bytes, Arc<Notify>>>,
-    // Calls of `wake_all`.
+    // Number of times that `wake_all` has been called.
     wakes: AtomicU64,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct WatchGuard {
     watches: Arc<WatchRegistry>,
     key: Bytes,
     changed: Arc<Notify>,
-    // Calls of `wake_all` before the registration.
+    // Number of times that `wake_all` had been called when this watcher registered.
     wakes: u64,
 }
 
@@ -109,7 +109,7 @@ impl Drop for WatchGuard {
     }
 }
 
-/// Completes once the key's value differs, or may differ, from the one at version `at`.
+/// Completes once the key's value differs, or may differ, from its value at version `at`.
 pub(crate) fn watch_key(
     watches: &Arc<WatchRegistry>,
     store: impl Fn() -> Arc<LsmStore> + Send + 'static,

@@ -1,5 +1,5 @@
-//! Fuzz checks for the stored forms of the mail store. The order of `CHECKS` is part of the fuzz corpus: only
-//! append.
+//! Fuzz checks for the stored forms of the mail store. The order of `CHECKS` is part of the fuzz corpus, so
+//! add new checks only at the end.
 
 use bytes::Bytes;
 
@@ -60,7 +60,8 @@ pub(crate) const DEVICE_CHECKS: &[Check] = &[record::<LoginsRecord>, record::<Pu
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;
     for needle in ["", "a", " b", "a b", "中文本"] {
-        // A table with damaged postings is reported, like one that cannot be opened.
+        // Damaged postings result in an error, as a table that cannot be opened does. Only a panic is a
+        // failure.
         let _ = table.find(&SearchPattern::new(needle));
     }
     Ok(())

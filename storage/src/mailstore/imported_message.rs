@@ -1,4 +1,5 @@
-//! Messages of other mail servers, as callers pass them in, and the ids by which each is stored only once.
+//! Messages from other mail servers, as callers pass them in, and the ids that ensure that each message is
+//! stored only once.
 
 use super::NewMessage;
 use crate::types::ImportId;
@@ -8,11 +9,13 @@ use crate::types::ImportId;
 pub struct ImportedMessage {
     /// Identifies this copy of the message. If the account has imported the copy before, nothing is stored.
     pub copy: ImportId,
-    /// Identifies the message at its source, so that [`MailStore::imported`] finds it without its text.
+    /// Identifies the message at its source, so that [`MailStore::imported`] can find the message without
+    /// being given its text.
     pub source: ImportId,
     /// Hash of the text, which [`MailStore::imported`] returns.
     pub content: ImportId,
-    /// The message. `None` if the copy is known to exist, and only `source` is new.
+    /// The message. `None` if the caller knows that `copy` was imported before, and only wants to record the
+    /// new `source`.
     pub message: Option<NewMessage>,
 }
 

@@ -20,7 +20,7 @@ pub struct MailboxName(Box<str>);
 impl MailboxName {
     /// The hierarchy separator.
     pub const SEPARATOR: char = '/';
-    /// Users see the mailboxes of another user below this level, followed by that user's address.
+    /// Top level under which users see the mailboxes of other users. The next level is the owner's address.
     pub const OTHER_USERS: &'static str = "Other Users";
     /// Like [`Self::OTHER_USERS`], for shared mailboxes, which belong to teams.
     pub const SHARED: &'static str = "Shared";
@@ -85,8 +85,8 @@ impl MailboxName {
         self.0.strip_prefix(&*other.0).is_some_and(|rest| rest.starts_with(Self::SEPARATOR))
     }
 
-    /// Returns this name after `from` was renamed to `to`. `Invalid` if `from` is neither this name nor a
-    /// superior one, or if the result exceeds a limit.
+    /// Returns this name after `from` was renamed to `to`. `Invalid` if `from` is neither this name nor one
+    /// of its superiors, or if the result exceeds a limit.
     pub fn renamed(&self, from: &Self, to: &Self) -> Result<Self> {
         match self.0.strip_prefix(&*from.0) {
             Some(rest) => format!("{}{rest}", to.0).parse(),

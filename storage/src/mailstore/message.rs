@@ -9,7 +9,7 @@ use crate::limits::{KEYWORDS_PER_MESSAGE, PREFIX_OCTETS, SUMMARY_OCTETS};
 use crate::types::{AccountId, BodyId, Flags, MailboxId, ModSeq, OperationId, Timestamp, Uid};
 use crate::{Error, Result};
 
-/// A committed body. The caller must hold a reference to it, so that it is not deleted.
+/// A committed body. The caller must hold a reference to it, so that the body is not deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BodyRef {
     /// Id of the body.
@@ -73,7 +73,7 @@ pub struct NewMessage {
     /// size. At most [`PREFIX_OCTETS`].
     pub local_header: Bytes,
     /// Message structure, stored so that it can be returned without reading the body. Opaque to this package.
-    /// Must be empty if it would exceed [`SUMMARY_OCTETS`].
+    /// The caller must leave it empty if the structure would exceed [`SUMMARY_OCTETS`].
     pub summary: Bytes,
     /// Initial flags.
     pub flags: Flags,
@@ -87,7 +87,7 @@ impl NewMessage {
         self.local_header.len() as u64 + self.body.size()
     }
 
-    /// Returns the memory that the message takes until it is stored.
+    /// Returns how much memory the message occupies until it is stored.
     pub fn held_octets(&self) -> usize {
         self.written_octets()
     }
@@ -119,7 +119,7 @@ impl NewMessage {
 pub struct MessageMetadata {
     /// Account that owns it.
     pub account: AccountId,
-    /// Mailbox that contains it, or did before it was expunged.
+    /// Mailbox that contains the message. For an expunged message, the mailbox from which it was expunged.
     pub mailbox: MailboxId,
     /// UID in that mailbox.
     pub uid: Uid,
@@ -135,7 +135,7 @@ pub struct MessageMetadata {
     pub size_octets: u64,
     /// Size of the local header in octets.
     pub local_header_octets: u32,
-    /// The body. All copies have the same one (EMAILID, RFC 8474).
+    /// The body. All copies of a message have the same body id (EMAILID, RFC 8474).
     pub body: BodyId,
 }
 
@@ -154,8 +154,8 @@ pub enum MailboxTarget {
 /// One message for one account.
 #[derive(Debug, Clone)]
 pub struct Delivery {
-    /// Idempotency key: a delivery with the id of an earlier one returns the earlier result and stores
-    /// nothing.
+    /// Idempotency key: a delivery with the same id as an earlier delivery returns the earlier result and
+    /// stores nothing.
     pub operation: OperationId,
     /// Account that receives the message.
     pub account: AccountId,

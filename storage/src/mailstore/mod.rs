@@ -1,5 +1,5 @@
 //! The mail store: mailboxes and messages over the transaction interface of `kv`. Keeps UIDs, MODSEQs and
-//! UIDVALIDITY as RFC 9051 and RFC 7162 demand; the syntax of the protocols belongs to the layers above.
+//! UIDVALIDITY as RFC 9051 and RFC 7162 require; the syntax of the protocols belongs to the layers above.
 //!
 //! Reading order:
 //! - names, counters, flags, messages and quota as callers see them
@@ -8,9 +8,9 @@
 //! - sharing: rights of users and access control lists
 //! - `MailboxEdit`, which every commit uses; mailbox locks; bulk inserts; reading of UID sets
 //! - views: current snapshots of the open mailboxes
-//! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND,
-//!   import, STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal hold,
-//!   recent logins, push subscriptions, the lock of a maildrop
+//! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND, import,
+//!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
+//!   hold, recent logins, push subscriptions, maildrop locks
 //! - the search index
 //! - deferred tasks, and recovery after data loss
 

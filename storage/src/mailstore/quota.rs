@@ -1,4 +1,4 @@
-//! Usage of accounts and domains, which every transaction keeps exact, and their quota.
+//! Storage usage and quota of accounts and domains. Every transaction keeps the usage exact.
 
 use super::records::keys;
 use crate::directory::{Account, Directory};
@@ -9,7 +9,7 @@ use crate::{Error, Result};
 /// Storage that an account uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Usage {
-    /// Octets of all messages, without expunged ones.
+    /// Octets of all messages, excluding expunged messages.
     pub octets: u64,
     /// Number of messages.
     pub messages: u64,
@@ -23,8 +23,8 @@ impl Usage {
     }
 }
 
-/// The quota that a call must respect; `None` is unlimited. Concurrent calls may exceed a limit by their own
-/// size.
+/// The quota that a call must respect; `None` is unlimited. Concurrent calls can together exceed a limit, at
+/// most by the size of the messages that they add.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Quota {
     /// Maximum octets of the account.
@@ -68,7 +68,7 @@ impl QuotaHeadroom {
         Ok(room)
     }
 
-    /// Deducts octets that are already granted, without a check.
+    /// Deducts octets that are already granted, without checking the remaining quota.
     pub(super) fn deduct(&mut self, octets: u64) {
         for room in [&mut self.account_octets, &mut self.domain_octets] {
             *room = room.map(|room| room.saturating_sub(octets));

@@ -1,6 +1,6 @@
 //! Recovery after data loss: UIDs, MODSEQs, UIDVALIDITY and mailbox ids continue above all values that
-//! clients may have seen (`docs/decisions/0015`). MODSEQs that clients remember from before the loss are not
-//! relied on.
+//! clients may have seen (`docs/decisions/0015`). The store does not trust MODSEQs that clients remember from
+//! before the loss.
 
 use bytes::Bytes;
 
@@ -25,7 +25,7 @@ pub enum AccountAfterLoss {
     Intact,
     /// It was deleted.
     Deleted,
-    /// The mail store has no record of it: it was created after the state that was recovered.
+    /// The mail store has no record of it: the account was created later than the recovered state.
     Missing,
 }
 
@@ -52,19 +52,19 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns the number of the first data loss after the first `losses` ones for which the UIDNEXT of all
-    /// mailboxes was recorded.
+    /// Returns the number of the first data loss that is later than loss number `losses` and for which the
+    /// UIDNEXT of all mailboxes was recorded.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }
 
     /// Returns the first UID of a mailbox that may have been lost in data loss number `loss`; 1 if the
-    /// mailbox was created later.
+    /// mailbox was created after that loss.
     pub(crate) async fn first_lost_uid(&self, loss: u64, mailbox: MailboxKey) -> Result<Uid> {
         at_loss::first_lost_uid(&mut self.inner.db.begin(), loss, mailbox).await
     }
 
-    /// Returns the state of an account that is in the directory.
+    /// Returns the state of an account that is in the directory of domains and accounts.
     pub async fn remains_of(&self, account: AccountId) -> Result<AccountAfterLoss> {
         let value = self.inner.db.begin().get_snapshot(&keys::account(account)).await?;
         Ok(match value.map(|value| MailAccountRecord::decode(&value)).transpose()? {
@@ -75,7 +75,7 @@ impl MailStore {
     }
 }
 
-// Returns whether there is more to do.
+// Skips the lost ids in the next batch of accounts or mailboxes. Returns whether there is more to do.
 async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
     let Some(pending) = PendingSkip::of(tx, IdAllocator::Mail).await? else { return Ok(false) };
     let spaces = [subspace::ACCOUNT, subspace::COUNTERS].map(|space| KeyRange::prefix(&[space]));

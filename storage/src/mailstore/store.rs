@@ -71,13 +71,13 @@ pub(super) struct Inner {
     pub(super) locks: Arc<MailboxLocks>,
     // Locks of mailboxes with a bulk insert in progress.
     pub(super) block_locks: Arc<MailboxLocks>,
-    // Distinguishes this process's bulk inserts from those of an earlier one.
+    // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
     pub(super) has_outbox_reader: AtomicBool,
     pub(super) lanes: DeliveryBatches,
-    // An account never changes its domain.
+    // These entries never become stale, because an account never changes its domain.
     domains: Cache<AccountId, DomainId>,
-    // May be out of date: check the value in the transaction that uses it.
+    // An entry may be out of date, so check it in the transaction that uses it.
     pub(super) inboxes: Cache<AccountId, MailboxId>,
     pub(super) word_tables: WordTableCache,
 }
@@ -108,7 +108,7 @@ impl MailStore {
     }
 
     /// Returns the node's shared view of the mailbox, current as of this call. Keep it while the mailbox is
-    /// selected. `NotFound` if the mailbox does not exist; `Overloaded` if too many are open.
+    /// selected. `NotFound` if the mailbox does not exist; `Overloaded` if too many mailboxes are open.
     pub async fn open(&self, account: AccountId, mailbox: MailboxId) -> Result<Arc<View>> {
         let mailbox = MailboxKey { account, mailbox };
         self.inner.views.open(mailbox).await
@@ -130,7 +130,7 @@ impl MailStore {
         domain_octets(&mut self.inner.db.begin(), domain).await
     }
 
-    /// Returns `OverQuota` if `octets` more would exceed a limit. Used for the check at RCPT.
+    /// Returns `OverQuota` if adding `octets` would exceed a limit. Used for the check at RCPT.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, account).await?;

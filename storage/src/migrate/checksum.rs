@@ -1,11 +1,11 @@
-//! Counts and hashes what was read from one side, by subspace, to prove to administrators that both sides are
-//! equal.
+//! Counts and hashes the pairs read from the source or the target, by subspace, to prove to administrators
+//! that source and target are equal.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// Checksums of one side, by the first octet of the keys.
+/// Checksums of the source or the target, keyed by subspace (the first octet of the keys).
 #[derive(Default)]
 pub struct Checksums(BTreeMap<u8, Counted>);
 
@@ -21,7 +21,7 @@ struct Counted {
 pub struct SubspaceChecksum {
     /// The first octet of its keys.
     pub subspace: u8,
-    /// Number of keys with their values.
+    /// Number of key-value pairs.
     pub pairs: u64,
     /// Octets of keys and values.
     pub octets: u64,

@@ -1,13 +1,14 @@
-//! Merges the sorted pairs of both sides into the writes that make the target equal to the source.
+//! Merges the sorted pairs of the source and the target, and computes the writes that make the target equal
+//! to the source.
 
 use std::cmp::Ordering;
 
 use bytes::Bytes;
 
-/// The writes that make the target equal.
+/// The writes that make the target equal to the source.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Difference {
-    /// Pairs that the target lacks, or has with another value.
+    /// Pairs that the target lacks, or for which it has a different value.
     pub(super) set: Vec<(Bytes, Bytes)>,
     /// Keys that the source does not have.
     pub(super) cleared: Vec<Bytes>,

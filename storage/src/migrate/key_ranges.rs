@@ -1,5 +1,5 @@
-//! Key ranges that a migration copies, and the database of each. Only keys that are specific to the old
-//! engine or its processes are skipped, so new kinds of keys are copied by default.
+//! Key ranges that a migration copies, and the database to which each range belongs. Only keys that are
+//! specific to the old engine or its processes are skipped, so new kinds of keys are copied by default.
 
 use bytes::Bytes;
 
@@ -12,14 +12,14 @@ use crate::{bodies, directory};
 pub(crate) enum DatabaseRole {
     /// Contains mailboxes, bodies and the queue.
     Mail,
-    /// Contains the directory.
+    /// Contains the directory of domains and accounts.
     Config,
 }
 
 /// Returns the ranges that are not copied.
 fn skipped_ranges() -> Vec<KeyRange> {
-    // Heartbeats of processes that have ended. Their claims are copied, and taken over like those of any
-    // stopped node.
+    // The heartbeats belong to processes that have ended. The queue claims of these processes are copied, and
+    // are taken over like the claims of any stopped node.
     let heartbeats = KeyRange::prefix(&[subspace::NODE]);
     // The outbox is ordered by versionstamps of the old engine, which mean nothing in the new one. Nothing
     // reads the outbox after a restart.
@@ -51,7 +51,8 @@ pub(super) fn copied_ranges() -> Vec<(KeyRange, DatabaseRole)> {
     kept
 }
 
-/// Returns the ranges of one database that a backup contains: those that are migrated, and the store clock.
+/// Returns the ranges of one database that a backup contains: the ranges that a migration copies, and the
+/// store clock.
 pub(crate) fn backed_up_ranges(role: DatabaseRole) -> Vec<KeyRange> {
     let mut ranges: Vec<_> =
         copied_ranges().into_iter().filter(|(_, keeper)| *keeper == role).map(|(range, _)| range).collect();

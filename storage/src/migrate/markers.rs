@@ -1,4 +1,5 @@
-//! Markers that a migration leaves in both installations, so that at most one of them serves at any time.
+//! Markers that a migration leaves in both installations, so that at most one installation serves clients at
+//! any time.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -20,12 +21,12 @@ const TARGET: u8 = b't';
 const OBJECT: u8 = b'o';
 const UPLOAD: u8 = b'u';
 
-/// Whether an installation may serve, as far as migrations decide that.
+/// Whether an installation may serve clients, according to its migration markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MigrationState {
     /// It may serve.
     Active,
-    /// It must not serve: it was migrated to the place that this text names.
+    /// It must not serve: it was migrated to the destination that the string describes.
     Retired(String),
     /// It must not serve yet: it is the target of an unfinished migration.
     Incomplete,
@@ -53,7 +54,7 @@ pub(super) struct TargetMarker {
     pub(super) run: [u8; 16],
     /// Id of the cluster that owns the source's bucket, once it is known.
     pub(super) source: Option<[u8; 16]>,
-    /// Key at which the next run resumes; empty for the start.
+    /// Key at which the next run resumes; empty if the run starts at the first key.
     pub(super) next: Vec<u8>,
     /// Whether the migration is complete.
     pub(super) is_whole: bool,
@@ -78,7 +79,7 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
 }
 
 /// Lets a retired installation serve again. `Invalid` if it was not retired. The caller must know that the
-/// new installation has not served since, or accept the loss of what it received.
+/// new installation has not served since, or accept the loss of whatever the new installation has received.
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
         if left(tx).await?.is_none() {

@@ -1,5 +1,5 @@
 //! One run of a metadata migration: takes over from earlier runs, makes the target equal to the source in
-//! passes over all keys, and switches over after a pass without differences.
+//! passes over all keys, and switches to the target after a pass that finds no differences.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ use crate::{Error, Result, limits};
 pub struct InstallationDatabases {
     /// Mailboxes, bodies and the queue.
     pub mail: Database,
-    /// The directory.
+    /// The directory of domains and accounts.
     pub config: Database,
 }
 
@@ -40,7 +40,7 @@ impl InstallationDatabases {
 pub enum ResumePoint {
     /// The target was empty.
     New,
-    /// An earlier run has copied a part.
+    /// An earlier run has copied part of the data.
     Resumed,
     /// Both sides are equal and the source is retired. Only [`MetadataMigration::activate_target`] is left to
     /// do.
@@ -56,7 +56,7 @@ pub struct PassProgress {
     pub pass: u32,
     /// Pairs of the source that were compared.
     pub pairs: u64,
-    /// Their octets.
+    /// Total octets of the compared pairs.
     pub octets: u64,
     /// Pairs written because the target lacked them or had another value.
     pub set: u64,
@@ -66,7 +66,7 @@ pub struct PassProgress {
 
 /// Result of a complete pass.
 pub struct PassResult {
-    /// Progress at its end.
+    /// Progress at the end of the pass.
     pub stand: PassProgress,
     /// Checksums of the source.
     pub source: Checksums,
@@ -82,9 +82,10 @@ pub struct MetadataMigration {
 }
 
 impl MetadataMigration {
-    /// Takes over the target from earlier runs. `source` is `None` while it cannot be read; then only objects
-    /// can be copied. `Invalid` if the target contains data that this migration did not write, or if the
-    /// source is empty, was migrated elsewhere, or is itself the target of an unfinished migration.
+    /// Takes over the target from earlier runs. `source` is `None` while the source's metadata cannot be
+    /// read, in which case only objects can be copied. `Invalid` if the target contains data that this
+    /// migration did not write, or if the source is empty, was migrated elsewhere, or is itself the target of
+    /// an unfinished migration.
     pub async fn begin(
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
@@ -149,7 +150,7 @@ impl MetadataMigration {
         Ok(is_whole.then_some(pass))
     }
 
-    /// Compares one page; returns the start of the next.
+    /// Compares one page; returns the start of the next page.
     async fn step(&mut self, range: &KeyRange, keeper: DatabaseRole, pass: &mut PassResult) -> Result<Bytes> {
         let source = self.source()?.keeper(keeper);
         let target = self.target.keeper(keeper);
@@ -214,8 +215,8 @@ impl MetadataMigration {
         }
     }
 
-    /// Repeats passes until one finds no difference, and returns that one. `Invalid` if the source keeps
-    /// changing.
+    /// Repeats passes until one finds no difference, and returns the result of that pass. `Invalid` if the
+    /// source keeps changing.
     pub async fn copy_until_equal(
         &mut self,
         watcher: &(dyn Fn(&PassProgress) + Send + Sync),
@@ -235,7 +236,7 @@ impl MetadataMigration {
     }
 
     /// Returns the heartbeats of processes on the source. [`MetadataMigration::retire_source`] needs them to
-    /// detect servers that ran in between.
+    /// detect servers that have run on the source since this call.
     pub async fn heartbeats(&self) -> Result<BTreeMap<Bytes, Bytes>> {
         let source = &self.source()?.mail;
         Side::Source.retry(async || source.run(async |tx| heartbeats(tx).await).await).await
@@ -264,14 +265,15 @@ impl MetadataMigration {
         Side::Source.retry(leave).await
     }
 
-    /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Call it only
-    /// if the source is a backup, because otherwise [`MetadataMigration::retire_source`] calls it.
+    /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Call this
+    /// directly only if the source is a backup. In all other cases [`MetadataMigration::retire_source`] calls
+    /// it.
     pub async fn carry_clocks(&self) -> Result<()> {
         let source = self.source()?;
         for (from, to) in [(&source.config, &self.target.config), (&source.mail, &self.target.mail)] {
             let read = async || from.run(async |tx| clock::read(tx).await).await;
-            // If the source has no store clock, its ages refer to the wall clock. The target's store clock
-            // starts from the wall clock too, so nothing needs to be copied.
+            // If the source has no store clock, the ages of its data were measured by the wall clock. The
+            // target's store clock starts from the wall clock too, so nothing needs to be copied.
             let Some(shown) = Side::Source.retry(read).await? else { continue };
             let set = async || {
                 let run = to.run_idempotent(async |tx| {
@@ -325,8 +327,8 @@ impl MetadataMigration {
     }
 }
 
-/// Returns the bucket owner that the source records and the marker of an earlier migration. `Invalid` if the
-/// source is itself the target of an unfinished migration.
+/// Returns the bucket owner that the source records, and the marker of an earlier migration, if any.
+/// `Invalid` if the source is itself the target of an unfinished migration.
 async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 16]>, Option<SourceMarker>)> {
     let id = identity(&source.mail).await?;
     source
@@ -342,7 +344,7 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
         .await
 }
 
-/// An error that only an operator can resolve.
+/// Returns an error that only an operator can resolve.
 fn refused(text: impl Into<Cow<'static, str>>) -> Error {
     Error::Invalid(text.into())
 }
@@ -374,7 +376,7 @@ fn resumed(
     }
 }
 
-/// Returns whether there is neither mail nor a directory.
+/// Returns whether the installation contains neither mail nor any domains or accounts.
 async fn is_empty(home: &InstallationDatabases) -> Result<bool> {
     let [nodes, clock] = [subspace::CLUSTER, subspace::CLOCK].map(|space| KeyRange::prefix(&[space]));
     let (first, last) = (Bytes::from_static(&[0]), Bytes::from_static(&[subspace::ENGINE]));

@@ -1,6 +1,6 @@
-//! Copies all objects to another bucket. Each is copied in parts, read back and recorded in the target's
-//! metadata, so that an interrupted run can resume. Objects are immutable, so copying may start while servers
-//! still use the source. Nothing is deleted in the source.
+//! Copies all objects to another bucket. Each object is copied in parts, read back and recorded in the
+//! target's metadata, so that an interrupted run can resume. Objects are immutable, so copying may start
+//! while servers still use the source. Nothing is deleted in the source.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +24,7 @@ use crate::{Error, Result};
 pub struct Identity(ExpectedOwner);
 
 impl Identity {
-    /// Returns the id that a bucket's ownership marker names.
+    /// Returns the cluster id that a bucket's ownership marker names.
     pub(crate) fn cluster(self) -> [u8; 16] {
         self.0.cluster.0
     }
@@ -40,7 +40,7 @@ pub(crate) fn set_placed(tx: &mut Transaction) {
     tx.set(keys::bucket_marked(), Bytes::new());
 }
 
-/// Number of objects and their length.
+/// Number of objects and their total length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ObjectTotals {
     /// Number of objects.
@@ -86,10 +86,10 @@ impl Counters {
 impl ObjectMigration {
     /// Prepares copying from `source` to `target`. Progress is recorded in `progress_db`. `identity` is
     /// `None` while a running server has exclusive access to the source's metadata; the target is then not
-    /// marked yet.
+    /// given an ownership marker yet.
     pub fn new(source: Bucket, target: Bucket, progress_db: Database, identity: Option<Identity>) -> Self {
-        // If the source once had the marker and now lacks it, the source is either not mounted or a different
-        // bucket.
+        // If the source once had the ownership marker and now lacks it, the source is either not mounted or a
+        // different bucket.
         let known = identity.map(|Identity(claim)| claim).filter(|claim| claim.is_placed);
         let claimed =
             identity.map(|Identity(claim)| ExpectedOwner { is_placed: false, is_used: false, ..claim });
@@ -102,8 +102,8 @@ impl ObjectMigration {
         Self { copier, progress_db, identity }
     }
 
-    /// Checks that the target is usable, and marks it. `is_new` means that no earlier run has written to the
-    /// target. In that case it must be empty, or the call fails with `Invalid`.
+    /// Checks that the target is usable, and writes its ownership marker. `is_new` means that no earlier run
+    /// has written to the target. In that case the target must be empty, or the call fails with `Invalid`.
     pub async fn prepare(&self, is_new: bool) -> Result<()> {
         if is_new {
             let held = self.stock(Side::Target).await?;
@@ -132,8 +132,8 @@ impl ObjectMigration {
         Ok(counters.stock())
     }
 
-    /// Copies what is not copied yet, and deletes from the target what the source no longer has. Calls
-    /// `watcher` after each object.
+    /// Copies the objects that are not copied yet, and deletes from the target the objects that the source no
+    /// longer has. Calls `watcher` after each object.
     pub async fn run(&self, watcher: &(dyn Fn(&ObjectProgress) + Send + Sync)) -> Result<ObjectProgress> {
         let (seen, copied) = (Counters::default(), Counters::default());
         let so_far = || ObjectProgress { seen: seen.stock(), copied: copied.stock() };
@@ -171,7 +171,7 @@ impl ObjectMigration {
         let upload = upload_of(|key| name.append_to(key));
         let record = async |id: Bytes| self.note(|tx| tx.set(upload.clone(), id.clone())).await;
         let digest = match self.copier.copy(name, octets, record).await {
-            // A server has deleted it since it was listed.
+            // A server has deleted the object since it was listed.
             Err((CopySide::Source, Error::NotFound(_))) => return Ok(false),
             Err((CopySide::Source, error)) => return Err(Side::Source.label_error(error)),
             Err((CopySide::Target, error)) => return Err(Side::Target.label_error(error)),
@@ -197,8 +197,8 @@ impl ObjectMigration {
         Side::Target.retry(note).await
     }
 
-    /// Aborts multipart uploads of an interrupted run. The service would keep their parts, and charge for
-    /// them.
+    /// Aborts multipart uploads of an interrupted run. Otherwise the storage service would keep their parts,
+    /// and charge for them.
     async fn abort_uploads(&self) -> Result<()> {
         let noted = async || {
             self.progress_db
@@ -217,8 +217,9 @@ impl ObjectMigration {
         Ok(())
     }
 
-    /// Deletes from the target what an earlier run copied and the source no longer has. Sends no request if
-    /// the number of recorded objects equals `there`, the number of objects in the source.
+    /// Deletes from the target the objects that an earlier run copied and that the source no longer has.
+    /// Sends no request if the number of recorded objects equals `there`, the number of objects in the
+    /// source.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
         let mut left = copied_objects();

@@ -6,7 +6,7 @@ use crate::kv::range::key_after;
 use crate::kv::{Database, KeyRange, RangeOptions};
 use crate::{Result, limits};
 
-/// The first pairs of a range, without gaps up to `end`.
+/// The first pairs of a range: all pairs before the key `end`.
 pub(super) struct Page {
     pub(super) pairs: Vec<(Bytes, Bytes)>,
     /// First key that was not read.

@@ -1,5 +1,5 @@
 //! Retries the requests of a migration for a limited time while one side is unavailable. After that the run
-//! fails; what it has written remains, and the next run resumes there.
+//! fails; what it has written remains, and the next run resumes where this run stopped.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// Longest delay before a retry. Delays double up to it.
+/// Longest delay before a retry. Delays double until they reach this value.
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 /// One of the two installations, for requests and error messages.

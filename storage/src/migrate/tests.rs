@@ -1,5 +1,6 @@
-//! Tests that a migration ends with equal sides, even if it is killed between any two batches while the
-//! source changes and commits have unknown outcomes; and that every other problem gets its own error.
+//! Tests that a migration ends with the target equal to the source, even if the migration is killed between
+//! any two batches, the source changes, and commits have unknown outcomes. Also tests that every other
+//! problem gets its own error.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -262,7 +263,7 @@ async fn migration_never_activates_both_installations() {
     mover.retire_source("elsewhere", &seen).await.expect("commits");
     assert_eq!(stand().await, (false, false));
     drop(mover);
-    // After a crash between the two steps, only the last one is left.
+    // After a crash between retiring the source and activating the target, only the activation is left to do.
     assert_eq!(moved(&source, &target).await.expect("finishes"), ResumePoint::Left);
     assert_eq!(stand().await, (false, true));
     assert_eq!(moved(&source, &target).await.expect("nothing to do"), ResumePoint::Done);

@@ -1,5 +1,5 @@
-//! Claims: a worker takes a due entry and has exclusive access until it ends the claim, or until its node's
-//! heartbeat stops. Every write by the holder checks that the claim is still valid.
+//! Claims: a worker takes a due entry and has exclusive access to it until the worker ends the claim, or
+//! until the node's heartbeat stops. Every write by the holder checks that the claim is still valid.
 
 use std::sync::atomic::Ordering;
 
@@ -16,8 +16,8 @@ use crate::limits::QUEUE_CLAIMED_BATCH;
 use crate::types::{QueueId, Timestamp};
 use crate::{Error, Result};
 
-/// An entry claimed by this node. If it is dropped without being ended, the entry stays claimed until the
-/// node stops.
+/// An entry claimed by this node. If this value is dropped before the claim is ended, the entry stays claimed
+/// until the node stops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
     /// The entry as it was when claimed.
@@ -65,7 +65,7 @@ impl Queue {
                     read_shards.push(shard);
                     ids.extend(self.due_of_shard(&mut tx, shard, now, wanted - ids.len()).await?);
                 }
-                // A shard that has filled the batch may have more.
+                // A shard that has filled the batch may have more due entries, so stay with that shard.
                 if ids.len() < wanted {
                     shards.next();
                 }
@@ -132,8 +132,8 @@ impl Queue {
     async fn claim_all(&self, tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<Claim>> {
         let incarnation = self.inner.incarnation;
         if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
-            // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write it again, so
-            // that they see that the node is running.
+            // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write the heartbeat
+            // again, so that they see that this node is running.
             beat(tx, incarnation);
         }
         let mut claims = Vec::new();
@@ -147,7 +147,8 @@ impl Queue {
                 head => head?,
             };
             let head = match before.claim {
-                // Claimed by an earlier attempt with unknown outcome, so no worker has the entry yet.
+                // The entry was claimed by an earlier attempt with unknown outcome, so no worker has the
+                // entry yet.
                 Some(holder) if holder == incarnation => before,
                 None if !before.held && before.due <= now => {
                     let head =
@@ -163,9 +164,9 @@ impl Queue {
         Ok(claims)
     }
 
-    /// Adds an entry as [`Queue::put`] does, but claimed by this node, for a caller that continues with it at
-    /// once. The transaction may be retried: each attempt writes the same data. After the commit,
-    /// [`Queue::initial_claim`] returns the claim.
+    /// Adds an entry as [`Queue::put`] does, but claimed by this node, for a caller that will process the
+    /// entry immediately. The transaction may be retried: each attempt writes the same data. After the
+    /// commit, [`Queue::initial_claim`] returns the claim.
     pub async fn put_claimed(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         let incarnation = self.inner.incarnation;
         if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
@@ -177,8 +178,8 @@ impl Queue {
         entry::set_payload(tx, entry.id, &entry.payload, true)
     }
 
-    /// To be called if it is unknown whether [`Queue::put_claimed`] was committed. If it was committed, or is
-    /// committed within the next few minutes, [`Queue::claim_due`] returns the entry.
+    /// To be called if it is unknown whether [`Queue::put_claimed`] was committed. If that transaction was
+    /// committed, or is committed within the next few minutes, [`Queue::claim_due`] returns the entry.
     pub fn note_unknown_claim(&self, id: QueueId) {
         self.inner.late_entries.lock().add(id, Instant::now());
     }
@@ -189,7 +190,8 @@ impl Queue {
     }
 
     /// Fails with `NotFound` if the claim is no longer valid: the entry was cancelled, or another node has
-    /// taken it over. To be called before the step that cannot be undone (the final dot).
+    /// taken it over. To be called before the step that cannot be undone (sending the final dot of SMTP
+    /// DATA).
     pub async fn check_claim(&self, claim: &Claim) -> Result<()> {
         claimed_header(&mut self.inner.db.begin(), claim).await.map(|_| ())
     }
@@ -199,8 +201,8 @@ impl Queue {
         self.inner.db.run(async |tx| self.update_in(tx, claim, payload).await).await
     }
 
-    /// As [`Queue::update`], in the caller's transaction, so that a delivery and its record in the entry are
-    /// committed together.
+    /// As [`Queue::update`], in the caller's transaction, so that a delivery is committed together with the
+    /// payload update that records it.
     pub async fn update_in(&self, tx: &mut Transaction, claim: &Claim, payload: &Bytes) -> Result<()> {
         claimed_header(tx, claim).await?;
         entry::set_payload(tx, claim.entry.id, payload, false)
@@ -229,7 +231,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Ends the claim and deletes the entry, which is completed. `NotFound` as with [`Queue::check_claim`].
+    /// Ends the claim and deletes the completed entry. `NotFound` as with [`Queue::check_claim`].
     pub async fn remove(&self, claim: &Claim) -> Result<()> {
         self.inner.db.run(async |tx| self.remove_in(tx, claim).await).await
     }

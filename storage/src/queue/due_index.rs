@@ -7,8 +7,8 @@ use crate::kv::{RangeOptions, Transaction};
 use crate::types::{QueueId, Timestamp};
 
 /// Due time of the first entry of each shard, as last read. Invariant: while the wake-up counters are
-/// unchanged, the cached time is never later than the actual one. It may be earlier, since removing an entry
-/// raises no counter.
+/// unchanged, the cached time is never later than the actual one. The cached time may be earlier, since
+/// removing an entry does not increment a counter.
 #[derive(Default)]
 pub(super) struct DueIndexCache {
     signals: [Option<u64>; SIGNALS as usize],
@@ -18,7 +18,7 @@ pub(super) struct DueIndexCache {
 }
 
 impl DueIndexCache {
-    /// Reads the shards with a changed wake-up counter.
+    /// Reads the shards for which the wake-up counter has changed.
     pub(super) async fn refresh(
         &mut self,
         tx: &mut Transaction,
@@ -31,7 +31,8 @@ impl DueIndexCache {
             if *seen == Some(now) {
                 continue;
             }
-            // The counter is recorded only after all of its shards were read.
+            // Forget the counter's value until all of its shards have been read, so that an interrupted
+            // refresh is repeated.
             *seen = None;
             for shard in (number..SHARDS).step_by(SIGNALS.into()) {
                 self.first_due[usize::from(shard)] = first_due(tx, shard, unreadable).await?;
@@ -57,7 +58,7 @@ impl DueIndexCache {
         self.first_due[usize::from(shard)].is_some_and(|due| due <= now)
     }
 
-    /// Returns when the first entry of all shards is due.
+    /// Returns the earliest due time across all shards.
     pub(super) fn earliest(&self) -> Option<Timestamp> {
         self.first_due.iter().flatten().min().copied()
     }

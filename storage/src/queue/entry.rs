@@ -12,14 +12,14 @@ use crate::limits::{QUEUE_PAYLOAD_OCTETS, QUEUE_PIECE_OCTETS};
 use crate::types::{BodyId, QueueId, Timestamp};
 use crate::{Error, Result};
 
-/// Shards of the due index. They spread entries with the same due time, and each node starts its search at a
-/// different shard.
+/// Number of shards of the due index. The shards spread entries with the same due time, and each node starts
+/// its search at a different shard.
 pub(super) const SHARDS: u8 = 64;
 /// Number of counters that wake waiting workers.
 pub(super) const SIGNALS: u8 = 8;
-/// Used instead of a shard number: claimed entries, by incarnation.
+/// Takes the place of the shard number in the keys of claimed entries, which are grouped by incarnation.
 const CLAIMED: u8 = 0xff;
-/// Used instead of a shard number: the wake-up counters.
+/// Takes the place of the shard number in the keys of the wake-up counters.
 const SIGNAL: u8 = 0xfe;
 
 /// A message that waits for delivery.
@@ -62,7 +62,7 @@ pub struct ListedEntry {
 pub struct Incarnation(pub(crate) [u8; 16]);
 
 /// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
-/// nor held, and never both.
+/// nor held, and never has both keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct EntryHeader {
     pub(super) created: Timestamp,
@@ -72,7 +72,7 @@ pub(super) struct EntryHeader {
     pub(super) held: bool,
     /// Incarnation that has claimed the entry.
     pub(super) claim: Option<Incarnation>,
-    /// Number of claims so far. Distinguishes a later claim of the same incarnation from an earlier one.
+    /// Number of claims so far. Distinguishes a later claim of the same incarnation from an earlier claim.
     pub(super) epoch: u64,
 }
 
@@ -119,7 +119,8 @@ pub(super) fn head_key(id: QueueId) -> Bytes {
     KeyWriter::new(subspace::QUEUE).fixed(&id.0).finish()
 }
 
-/// `Q` keys after the entry `after`: headers, each followed by its payload.
+/// Returns the range of `Q` keys after the entry `after`. In this range, each header is followed by its
+/// payload.
 pub(super) fn entries(after: Option<QueueId>) -> KeyRange {
     let mut range = KeyRange::prefix(&[subspace::QUEUE]);
     if let Some(after) = after {
@@ -153,7 +154,8 @@ fn due_millis(due: Timestamp) -> u64 {
     due.as_millis().max(0) as u64
 }
 
-/// Returns the entries of a shard that are due at `now`; all of them for `None`.
+/// Returns the key range of a shard's entries that are due at `now`, or of all its entries if `now` is
+/// `None`.
 pub(super) fn shard(shard: u8, now: Option<Timestamp>) -> KeyRange {
     let key = |millis| KeyWriter::new(subspace::DUE).u8(shard).u64(millis).finish();
     KeyRange::new(key(0), key(now.map_or(u64::MAX, |now| due_millis(now) + 1)))
@@ -171,12 +173,12 @@ fn claim_key(incarnation: Incarnation, id: QueueId) -> Bytes {
     KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).fixed(&id.0).finish()
 }
 
-/// All claims of an incarnation.
+/// Returns the key range of all claims of an incarnation.
 pub(super) fn claims(incarnation: Incarnation) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).finish())
 }
 
-/// All claims.
+/// Returns the key range of all claims.
 pub(super) fn all_claims() -> KeyRange {
     // 0xff is the highest shard number, so the range ends with the subspace.
     KeyRange::new(Bytes::from_static(&[subspace::DUE, CLAIMED]), Bytes::from_static(&[subspace::DUE + 1]))
@@ -217,8 +219,8 @@ pub(super) async fn head(tx: &mut Transaction, id: QueueId) -> Result<EntryHeade
     }
 }
 
-/// Reads at most `limit` headers after the entry `after`, oldest first, and skips the payloads between them. Passes those
-/// that cannot be decoded to `on_unreadable`.
+/// Reads at most `limit` headers after the entry `after`, oldest first, and skips the payloads between them.
+/// Passes the headers that cannot be decoded to `on_unreadable`.
 pub(super) async fn read_heads(
     tx: &mut Transaction,
     after: Option<QueueId>,
@@ -256,7 +258,8 @@ pub(super) async fn payload(tx: &mut Transaction, id: QueueId) -> Result<Bytes> 
     Ok(payload.freeze())
 }
 
-/// Writes the payload and replaces an earlier one. `TooLarge` beyond [`QUEUE_PAYLOAD_OCTETS`].
+/// Writes the payload and replaces any earlier payload. `TooLarge` if the payload exceeds
+/// [`QUEUE_PAYLOAD_OCTETS`].
 pub(super) fn set_payload(tx: &mut Transaction, id: QueueId, payload: &Bytes, is_new: bool) -> Result<()> {
     if payload.len() > QUEUE_PAYLOAD_OCTETS {
         let text = format!("queue payload of {} octets, {QUEUE_PAYLOAD_OCTETS} at most", payload.len());
@@ -281,8 +284,8 @@ pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
     tx.clear_range(payload_keys(id));
 }
 
-/// Deletes an entry whose header cannot be decoded. Without the header, its index key must be found by the
-/// id, so this reads all claims and the entry's shard.
+/// Deletes an entry whose header cannot be decoded. Without the header, the index key can only be found by
+/// searching for the id, so this function reads all claims and the entry's shard.
 pub(super) async fn clear_unreadable(tx: &mut Transaction, id: QueueId) -> Result<()> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     for range in [shard(id.0[9] % SHARDS, None), all_claims()] {

@@ -1,4 +1,4 @@
-//! Checks of everything that the queue decodes.
+//! Fuzz checks of everything that the queue decodes.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use super::sent::SentRecord;
 use crate::Result;
 use crate::fuzzing::{Check, assert_round_trip, record};
 
-/// The order is part of the fuzz corpus: append only.
+/// The order is part of the fuzz corpus, so add new checks only at the end.
 pub(crate) const CHECKS: &[Check] = &[record::<EntryHeader>, id, record::<SentRecord>];
 
 fn id(octets: &Bytes) -> Result<()> {

@@ -3,7 +3,7 @@
 //! over. No wall clock is involved. A node that was only slow notices at its next write that it has lost its
 //! claims.
 //!
-//! A heartbeat also states the data format that its process reads.
+//! A heartbeat also states the data format that its process can read.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ use crate::kv::key::subspace;
 use crate::kv::liveness::LastSeen;
 use crate::kv::{DataFormat, KeyWriter, Transaction};
 
-/// Heartbeats of other incarnations; `None` if one has claims but no heartbeat.
+/// Heartbeats of other incarnations; `None` for an incarnation that has claims but no heartbeat.
 pub(super) type HeartbeatHistory = HashMap<Incarnation, LastSeen<Option<Bytes>>>;
 
 /// `N incarnation`: a heartbeat.
@@ -22,8 +22,8 @@ pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
     KeyWriter::new(subspace::NODE).fixed(&incarnation.0).finish()
 }
 
-/// Octets of the random number in a heartbeat. The data format follows; the first release wrote nothing
-/// there.
+/// Octets of the random number in a heartbeat. The number is followed by the data format, except in
+/// heartbeats that the first release wrote.
 const NUMBER_OCTETS: usize = 8;
 
 /// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value,
@@ -34,7 +34,7 @@ pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
     tx.set(heartbeat_key(incarnation), value);
 }
 
-/// Returns the data format that the process with this heartbeat reads.
+/// Returns the data format that the process with this heartbeat can read.
 pub(super) fn data_format(heartbeat: &[u8]) -> DataFormat {
     DataFormat::stated(heartbeat.get(NUMBER_OCTETS))
 }

@@ -15,8 +15,8 @@ use crate::limits::{QUEUE_LISTED_BATCH, QUEUE_LISTED_OCTETS};
 use crate::types::QueueId;
 use crate::{Error, Result};
 
-/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet of an id
-/// allocator.
+/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet that identifies
+/// an id allocator.
 const QUEUE_IDS: u8 = b'q';
 
 fn key(id: QueueId) -> Bytes {
@@ -24,7 +24,7 @@ fn key(id: QueueId) -> Bytes {
 }
 
 impl Queue {
-    /// Records the ids of all entries. Can be repeated.
+    /// Records the ids of all entries. The call is idempotent.
     pub async fn record_known_ids(&self) -> Result<()> {
         let mut after = None;
         loop {

@@ -1,7 +1,7 @@
 //! Entries that this node may have added as already claimed, in a commit with an unknown result. Such a
 //! commit can take effect even after a read has not found the entry, because a leader that regains its quorum
-//! commits what is in its log. No other worker takes such an entry, so this node looks for it for some
-//! minutes.
+//! commits what is in its log. No other worker takes such an entry, so this node keeps looking for the entry
+//! for a few minutes.
 
 use tokio::time::Instant;
 
@@ -24,7 +24,7 @@ impl LateEntries {
         self.0.push(LateEntry { id, next_look: now, until: now + LATE_ENTRY_TIMEOUT });
     }
 
-    /// Returns entries to look for now, as many as one transaction claims.
+    /// Returns the entries to look for now, at most as many as one transaction can claim.
     pub(super) fn due(&self, now: Instant) -> Vec<QueueId> {
         let due = self.0.iter().filter(|entry| entry.next_look <= now);
         due.map(|entry| entry.id).take(QUEUE_CLAIMED_BATCH).collect()

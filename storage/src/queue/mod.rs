@@ -4,7 +4,7 @@
 //!
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
 //! them), heartbeats and the takeover of claims (when a node has stopped), entries that cannot be read,
-//! entries whose commit may come late, the index of due times and waiting for the next entry. The module also
+//! entries that may be committed late, the index of due times and waiting for the next entry. The module also
 //! stores how many recipients each account has sent mail to, and the queue ids that were known at a data
 //! loss.
 

@@ -1,5 +1,5 @@
-//! Counts the recipients at other systems to which each account sends mail, so that all nodes enforce one limit. The
-//! count changes in the transaction that queues the message.
+//! Counts, for each account, the external recipients to which it sends mail, so that all nodes enforce one
+//! limit. The count changes in the transaction that queues the message.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -25,18 +25,18 @@ const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// limit.
 const PARALLEL: u64 = 100;
 
-/// Recipients of one message, and how many its sender may have within a day.
+/// The number of external recipients of one message, and the daily limit of its sender.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SentRecipients {
     /// The account that sends the message.
     pub account: AccountId,
     /// Number of recipients at other systems.
     pub recipients: u32,
-    /// Maximum within a day.
+    /// Maximum number of external recipients that the account may have within a day.
     pub max_per_day: u32,
 }
 
-/// Recipients of an account since a time, by the store clock.
+/// Start of an account's counting period, by the store clock, and the recipients that are not in the counter.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SentRecord {
     since: Timestamp,
@@ -62,7 +62,7 @@ fn count_of(value: &[u8]) -> Result<u64> {
 }
 
 impl SentRecipients {
-    /// Counts the recipients. `OverQuota` if they are too many.
+    /// Counts the recipients. `OverQuota` if the daily limit would be exceeded.
     pub async fn count_in(&self, tx: &mut Transaction) -> Result<()> {
         let (key, now, recipients) = (key(self.account), tx.now().await?, u64::from(self.recipients));
         let stored = tx.get_snapshot(&key).await?.map(|value| SentRecord::decode(&value)).transpose()?;

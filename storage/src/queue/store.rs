@@ -1,4 +1,4 @@
-//! Handle of the queue: adds and lists entries, and does what administrators request.
+//! Handle of the queue: adds and lists entries, and carries out the commands of administrators.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub struct QueueConfig {
     /// How long another node's heartbeat must be unchanged, as observed here, before its claims are taken
     /// over.
     pub takeover_timeout: Duration,
-    /// Interval at which this node writes its heartbeat and checks those of the others.
+    /// Interval at which this node writes its heartbeat and checks the heartbeats of the other nodes.
     pub heartbeat_interval: Duration,
 }
 
@@ -36,8 +36,8 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            // The timeout expires at the fourth check after the last heartbeat was seen, which is at most 25
-            // seconds after that heartbeat was written.
+            // The timeout expires at the fourth check after the last heartbeat was seen. That check comes at
+            // most 25 seconds after that heartbeat was written.
             takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }
@@ -62,7 +62,7 @@ pub(super) struct Inner {
     /// Cached due times. The lock also serializes claiming, because concurrent claims of one node would only
     /// conflict with each other.
     pub(super) horizon: tokio::sync::Mutex<DueIndexCache>,
-    /// Watches of the wake-up counters that have not fired, by number.
+    /// Watches on the wake-up counters, keyed by counter number. Contains only watches that have not fired.
     pub(super) wakeups: Mutex<BTreeMap<u8, Watch>>,
     pub(super) unreadable: UnreadableEntries,
     pub(super) late_entries: Mutex<LateEntries>,
@@ -73,11 +73,11 @@ pub(super) struct Inner {
 pub struct Counts {
     /// All entries.
     pub entries: u64,
-    /// Those claimed by workers.
+    /// Entries claimed by workers.
     pub claimed: u64,
-    /// Those on hold.
+    /// Entries on hold.
     pub held: u64,
-    /// When the oldest was accepted.
+    /// When the oldest entry was accepted.
     pub oldest: Option<Timestamp>,
 }
 
@@ -117,7 +117,7 @@ impl Queue {
     }
 
     /// Adds an entry with a reference to its body. The transaction must also commit the body, or hold another
-    /// reference to it. Once it commits, Sterna is responsible for the delivery (invariant I3,
+    /// reference to it. Once the transaction commits, Sterna is responsible for the delivery (invariant I3,
     /// docs/architecture.md). `TooLarge` if the payload is too long.
     pub fn put(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         EntryHeader::of(entry).replace(tx, entry.id, None);
@@ -169,8 +169,8 @@ impl Queue {
         }
     }
 
-    /// Puts the entry on hold, without further attempts. A worker that has claimed it finishes its attempt
-    /// first. `NotFound` if there is no such entry.
+    /// Puts the entry on hold, which stops further delivery attempts. A worker that has claimed it finishes
+    /// its attempt first. `NotFound` if there is no such entry.
     pub async fn hold(&self, id: QueueId) -> Result<()> {
         self.set_held(id, true).await
     }
@@ -228,7 +228,7 @@ impl Queue {
 
     /// Deletes the entry, without delivery or report. A worker that has claimed it loses its claim.
     /// `NotFound` if there is no such entry. The body of an unreadable entry stays stored, since only the
-    /// header names it.
+    /// unreadable header contains the body's id.
     pub async fn cancel(&self, id: QueueId) -> Result<()> {
         let cancelled = self.inner.db.run_once(OperationId::random(), async |tx| {
             match entry::head(tx, id).await {

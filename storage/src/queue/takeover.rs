@@ -1,5 +1,5 @@
-//! Writes this node's heartbeat, and releases the claims of nodes whose heartbeat has stopped, so that others
-//! process the entries.
+//! Writes this node's heartbeat, and releases the claims of nodes whose heartbeat has stopped, so that other
+//! nodes process the entries.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -25,8 +25,8 @@ impl Queue {
         self.inner.incarnation
     }
 
-    /// Updates this node's heartbeat and takes over claims of stopped nodes until shutdown, then releases
-    /// this node's claims.
+    /// Until shutdown, updates this node's heartbeat and takes over the claims of stopped nodes. At shutdown,
+    /// releases this node's claims.
     pub fn spawn_heartbeat(&self, tasks: &TaskTracker, stop: CancellationToken) {
         let queue = self.clone();
         tasks.spawn(async move {
@@ -52,8 +52,8 @@ impl Queue {
         });
         let (begun, outcome) = (clock(), beat.await);
         if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
-            // The store was unavailable, perhaps for the other nodes too, so that time must not count towards
-            // their takeover timeout.
+            // The store was unavailable, perhaps for the other nodes too, so the duration of the outage must
+            // not count towards their takeover timeout.
             self.inner.sightings.lock().clear();
         }
         outcome?;
@@ -109,7 +109,8 @@ impl Queue {
         Ok(stopped)
     }
 
-    /// Releases the incarnation's claims while its heartbeat is still `seen`, then deletes the heartbeat.
+    /// Releases the incarnation's claims as long as its heartbeat still equals `seen`, then deletes the
+    /// heartbeat.
     async fn take_over(&self, incarnation: Incarnation, seen: Option<Bytes>) -> Result<usize> {
         let (mut freed, mut left) = (0, entry::claims(incarnation));
         loop {
@@ -169,7 +170,7 @@ impl Queue {
 struct FreedBatch {
     /// Number of claims released.
     freed: usize,
-    /// Key of the last one; `None` at the end.
+    /// Key of the last claim in the batch; `None` if no claims are left.
     last: Option<Bytes>,
 }
 
@@ -197,7 +198,8 @@ async fn free(tx: &mut Transaction, incarnation: Incarnation, id: QueueId, key: 
             let head = EntryHeader { claim: None, ..before.clone() };
             head.replace(tx, id, Some(&before));
         }
-        // The entry is gone or has another claim. If this key stayed, every takeover would find it again.
+        // The entry is gone or has been claimed again. If this key stayed, every takeover would find it
+        // again.
         Ok(_) | Err(Error::NotFound(_)) => tx.clear(key.clone()),
         Err(error) => return Err(error),
     }

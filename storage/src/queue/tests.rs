@@ -341,7 +341,8 @@ async fn claims_with_unknown_commit_are_recovered() {
         entries.push(house.put(&queue, number, 0, Bytes::new()).await.id);
     }
     let mut claims = Vec::new();
-    // The outcome of one claim is learned late, the next claim succeeds; then the engine becomes unavailable.
+    // The outcome of the first claim becomes known late, and the second claim succeeds. Then the engine
+    // becomes unavailable.
     engine.script_commits([CommitFault::Unknown { done: true }, CommitFault::Told], 1);
     claims.extend(queue.claim_due(at(0), 40).await.expect("reads"));
     assert!(
@@ -349,7 +350,7 @@ async fn claims_with_unknown_commit_are_recovered() {
         "some entries are claimed, but not all: {}",
         claims.len()
     );
-    // The outcome of one commit is not learned in time.
+    // The outcome of one commit does not become known in time.
     engine.script_commits([CommitFault::Unknown { done: true }], u32::MAX);
     assert!(matches!(queue.claim_due(at(0), 10).await, Err(Error::CommitUnknown)));
     engine.script_commits([], 0);
@@ -399,7 +400,8 @@ async fn worker_keeps_watches_that_did_not_fire() {
     assert_eq!(engine.watches_set() - before, 8 + ENTRIES - 1);
 }
 
-/// If a node repeated a heartbeat, other nodes would take over its new claims while it is delivering them.
+/// If a node repeated a heartbeat value, other nodes would take over its new claims while it is delivering
+/// those entries.
 #[tokio::test]
 async fn returned_node_never_repeats_heartbeat() {
     let house = Fixture::new().await;

@@ -1,5 +1,6 @@
-//! Entries whose header this node cannot decode: damaged, or written by a newer release. They are skipped and
-//! stay as they are, for a node that can read them or for an operator.
+//! Entries whose header this node cannot decode, because it is damaged or was written by a newer release.
+//! Such entries are skipped and left unchanged, so that an operator, or a node that can read them, can handle
+//! them.
 
 use std::collections::BTreeSet;
 

@@ -13,8 +13,9 @@ use crate::limits::QUEUE_WAIT_MAX;
 use crate::types::Timestamp;
 
 impl Queue {
-    /// Waits until an entry may be due that was not due at `now`: until its due time, or until one is added,
-    /// rescheduled or released. Returns after [`QUEUE_WAIT_MAX`] at the latest, since watches are only hints.
+    /// Waits until an entry that was not due at `now` may have become due. That happens when the next due
+    /// time is reached, or when an entry is added, rescheduled or released. Returns after [`QUEUE_WAIT_MAX`]
+    /// at the latest, since watches are only hints.
     pub async fn wait_for_due(&self, now: Timestamp) -> Result<()> {
         let mut tx = self.inner.db.begin();
         // The watches are set before the index is read. Otherwise an entry added in between would be missed.

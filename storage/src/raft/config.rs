@@ -18,7 +18,7 @@ pub struct GroupConfig {
     pub path: PathBuf,
     /// Id of this node.
     pub node: NodeId,
-    /// Cache for blocks of the tree's files.
+    /// Size of the cache for blocks of the tree's files.
     pub cache_octets: u64,
     /// Size of one memtable. Under load several exist at once.
     pub memtable_octets: u64,
@@ -28,8 +28,8 @@ pub struct GroupConfig {
     pub log_retention_octets: u64,
     /// Maximum age of a read version.
     pub transaction_life: Duration,
-    /// Initial interval at which a log segment that is kept only for its large values is scanned for values
-    /// that are still live.
+    /// Initial interval between scans for live values in a log segment that is kept only for its separated
+    /// values.
     pub value_look: Duration,
     /// Heartbeat and election timeouts.
     pub timing: ElectionTiming,
@@ -58,7 +58,7 @@ impl Default for ElectionTiming {
 }
 
 impl GroupConfig {
-    /// Returns a server's defaults.
+    /// Returns the default settings for a server.
     pub fn new(name: impl Into<String>, path: impl Into<PathBuf>, node: NodeId) -> Self {
         Self {
             name: name.into(),
@@ -85,10 +85,11 @@ impl GroupConfig {
             enable_pre_vote: Some(true),
             // `watch_membership` allows elections once this folder is a member.
             enable_elect: false,
-            // A restarted leader does not know what was committed, so it must be elected again.
+            // A restarted leader does not know which entries were committed, so it must be elected again.
             enable_leader_restore: Some(false),
-            // The tree is the snapshot. `LogRetention` decides what is purged, and a voter gets a snapshot
-            // only if the entries that it needs are purged.
+            // The tree itself serves as the snapshot, so openraft never needs to build one on its own.
+            // `LogRetention` decides what is purged, and a voter gets a snapshot only if the entries that it
+            // needs are purged.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: u64::MAX,

@@ -1,5 +1,6 @@
-//! The transaction interface on a member: reads are local at versions that the leader confirmed, commits go
-//! to the leader. While this member does not serve, it uses the other voters, like a node without a replica.
+//! The transaction interface on a member: reads are served locally, at versions that the leader has
+//! confirmed, and commits go to the leader. While this member cannot serve, it sends its requests to the
+//! other voters, as a node without a replica does.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -86,7 +87,7 @@ impl Group {
         Box::pin(async move {
             let next = self.reads.call(round).await;
             if matches!(next, Err(Error::Unavailable(_))) && self.remote.knows_voters() {
-                // There may be a new leader that the others know and this node does not.
+                // There may be a new leader that the other voters know of but this node does not.
                 *self.redirect_until.lock() = Some(Instant::now() + limits::LAG_REDIRECT_TIME);
             }
             let next = next?;

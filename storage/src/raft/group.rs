@@ -35,11 +35,11 @@ pub struct Group {
     pub(super) state: Arc<ReplicaState>,
     pub(super) log: LogStore,
     pub(super) route: Arc<Router>,
-    /// Uses the other voters while this one does not serve.
+    /// Sends requests to the other voters while this member cannot serve.
     pub(super) remote: Arc<RemoteEngine>,
     pub(super) reads: Arc<Coalescer<u64>>,
     pub(super) reception: SnapshotReceiver,
-    /// Set if the group knows this node's id with a different folder.
+    /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,
     /// Time since which the disk has confirmed none of the log's pending entries.
     pub(super) disk_silent_since: Mutex<Option<Instant>>,
@@ -73,8 +73,8 @@ impl Group {
         self.raft.metrics().borrow_watched().current_leader.map(NodeId)
     }
 
-    /// Sets the nodes through which a node that is not a member yet finds the group. Once it is a member, it
-    /// learns the voters itself.
+    /// Sets the nodes through which a node that is not a member yet finds the group. Once the node is a
+    /// member, it takes the list of voters from the group's membership.
     pub fn set_seed_nodes(&self, nodes: Vec<NodeId>) {
         if self.raft.metrics().borrow_watched().membership_config.voter_ids().next().is_none() {
             self.set_voters(nodes);
@@ -87,7 +87,8 @@ impl Group {
         self.route.set_voters(voters);
     }
 
-    /// Returns whether reads here are valid: this folder is a member's, and nothing has failed.
+    /// Returns whether reads here are valid: this folder belongs to a member of the group, and nothing has
+    /// failed.
     pub(super) fn is_serving(&self) -> bool {
         let is_running = self.raft.metrics().borrow_watched().running_state.is_ok();
         self.is_member() && is_running && !self.is_superseded.load(Ordering::Acquire)
@@ -98,8 +99,8 @@ impl Group {
         self.identity.incarnation
     }
 
-    /// Returns whether the folder `incarnation` of a node has replaced an old copy and has not been added to
-    /// the group yet.
+    /// Returns whether the node's folder with this `incarnation` has replaced an old copy and has not been
+    /// added to the group yet.
     pub fn awaits(&self, node: NodeId, incarnation: u64) -> bool {
         self.roster().known.get(&node.0).is_some_and(|known| has_replaced(*known, incarnation))
     }
@@ -157,8 +158,8 @@ pub(super) async fn shut_down(raft: &Raft<Types, StateMachine>) {
     }
 }
 
-/// Dropping a group without [`Group::close`] stops it as if the process were killed. This runs on a separate
-/// thread, so it also works while the runtime shuts down.
+/// Dropping a group without [`Group::close`] stops it as if the process were killed. The cleanup runs on a
+/// separate thread, so it also works while the runtime shuts down.
 impl Drop for Group {
     fn drop(&mut self) {
         let Some(ending) = self.ending.lock().take() else { return };

@@ -24,7 +24,8 @@ impl Group {
         }
     }
 
-    /// Waits until a member that was just opened knows its group again. Returns whether its local replica can be read.
+    /// Waits until a member that was just opened has loaded a membership that includes itself. Returns
+    /// whether its local replica can be read.
     pub async fn wait_readable(&self) -> bool {
         if self.log.last().is_none() {
             // The log is empty, so this member never received anything from its group.
@@ -42,15 +43,17 @@ impl Group {
         let _ = self.state.observer.set(observer);
     }
 
-    /// Starts writing what this member has applied to its tree's files. After a restart the local replica
-    /// contains at least this state; later entries are in the log, and are applied once other members answer.
+    /// Starts flushing the state that this member has applied, so that it reaches the tree's files. After a
+    /// restart the local replica contains at least this state; later entries are in the log, and are applied
+    /// once other members answer.
     pub fn persist_replica(&self) {
         if self.check_readable().is_ok() {
             self.state.seal();
         }
     }
 
-    /// Reads at the latest version here. Retries at a newer one if that version expires during the read.
+    /// Reads at this member's latest version. If that version expires during the read, retries at a newer
+    /// version.
     fn read_newest<T>(&self, read: impl Fn(&LsmStore, Version) -> Result<T>) -> Result<T> {
         self.check_readable()?;
         loop {

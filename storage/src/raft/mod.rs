@@ -14,9 +14,10 @@
 //! - A [`Group`] is the [`crate::kv::Engine`] of a member. Nodes without a replica use [`RemoteEngine`].
 //!   [`crate::kv::LocalReplica`] reads a member's own state without other nodes.
 //! - [`Group::close`] transfers the leadership and shuts down gracefully. A group that stopped (disk full,
-//!   log damaged) gives the reason in its status, and its engine uses the other voters. Close it, and open it
-//!   again once the cause is removed.
-//! - After the permanent loss of a majority, `inspect` and `force_single_voter` continue with one survivor.
+//!   log damaged) gives the reason in its status, and its engine sends requests to the other voters. Close
+//!   it, and open it again once the cause is removed.
+//! - After the permanent loss of a majority, `inspect` and `force_single_voter` let the group continue with
+//!   one survivor.
 //! - [`ReplicaFolder`] replaces an old copy of a folder before the group is opened. [`Group::add_voter`] then
 //!   removes the node from the group and adds it again.
 //!
@@ -27,7 +28,8 @@
 //! - Storage for openraft: `TypeConfig`, `HardStateFile`, `ReplicaIdentity`, `LogStore` with `EntryCache`,
 //!   `StateMachine` with `TreeOpener` and `MemberHistory`.
 //! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
-//! - Leader: `Proposer`, leader changes, health and loss. `LogRetention`, on every member.
+//! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
+//!   which runs on every member.
 //! - The engines of `Group` and `RemoteEngine`, membership changes, status and quorum loss.
 //! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
 

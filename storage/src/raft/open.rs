@@ -136,7 +136,7 @@ pub(super) struct OpenedGroup {
 }
 
 impl OpenedGroup {
-    /// Opens the folder. Blocks.
+    /// Opens the folder. This call blocks.
     pub(super) fn open(config: &GroupConfig, log: wal::Config) -> Result<Self> {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;

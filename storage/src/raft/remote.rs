@@ -16,7 +16,7 @@ use crate::kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Ver
 use crate::kv::range::KeyRange;
 use crate::{Error, Result, limits};
 
-/// How long a watch waits if no voter accepts it.
+/// How long a watch waits before it completes, if no voter accepts it.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Engine of a node that is not a member of the group.
@@ -29,7 +29,7 @@ pub struct RemoteEngine {
 }
 
 impl RemoteEngine {
-    /// Creates the engine for a group by its name, this node's id and the group's voters.
+    /// Creates the engine from the group's name, this node's id and the group's voters.
     pub fn new(
         group: impl Into<String>,
         node: NodeId,
@@ -68,7 +68,7 @@ impl RemoteEngine {
     }
 }
 
-/// Counts a watch until it is dropped.
+/// Guard that keeps a watch in the count of active watches until the guard is dropped.
 struct Watching(Arc<AtomicUsize>);
 
 impl Drop for Watching {
@@ -136,7 +136,8 @@ impl Engine for RemoteEngine {
                     Ok(Response::Watched(false)) => {}
                     Ok(_) => return Ok(()),
                     Err(_) => {
-                        // The key may have changed unnoticed: end the watch. A false alarm costs one read.
+                        // The key may have changed unnoticed, so complete the watch. A false alarm costs one
+                        // read.
                         tokio::time::sleep(PAUSE).await;
                         return Ok(());
                     }

@@ -48,8 +48,8 @@ pub struct MemberStatus {
     pub node: NodeId,
     /// Whether it is a voter; otherwise it is a learner.
     pub is_voter: bool,
-    /// Number of entries in the leader's log that the member has not confirmed. Only the leader knows it,
-    /// after the first response.
+    /// Number of entries in the leader's log that the member has not confirmed. Only the leader knows this
+    /// number, and only after the member's first response.
     pub lag_entries: Option<u64>,
 }
 
@@ -72,7 +72,7 @@ pub enum Role {
 
 impl Group {
     /// Returns whether the group stopped because the disk was full and can be reopened now, since there is
-    /// enough free space. It does not resume by itself.
+    /// enough free space. A stopped group does not resume by itself.
     pub fn can_reopen(&self) -> bool {
         let is_full = |error: Option<Error>| matches!(error, Some(Error::DiskFull(_)));
         let has_stopped = self.raft.metrics().borrow_watched().running_state.is_err();
@@ -137,8 +137,8 @@ impl Group {
         failure.clone()
     }
 
-    /// Hashes the whole state and returns the version that was read. Members with the same state return the
-    /// same hash.
+    /// Hashes the whole state and returns the hash with the version that was read. Members with the same
+    /// state return the same hash.
     pub async fn hash(&self) -> Result<(Version, [u8; 32])> {
         let store = self.state.store();
         let hashed = tokio::task::spawn_blocking(move || state_machine::hash(&store)).await;

@@ -35,9 +35,9 @@ pub(super) type RaftVoteResponse = VoteResponse<Types>;
 /// What the membership stores about each member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct MemberInfo {
-    /// Random number of the member's folder.
+    /// Random number that identifies the member's folder.
     pub(crate) incarnation: u64,
-    /// How often the group had been reduced to one survivor when the member joined.
+    /// How many times the group had been reduced to one survivor when the member joined.
     pub(crate) era: u64,
 }
 
@@ -63,7 +63,7 @@ impl Proposal {
     /// Length of the tag and the term.
     pub(super) const HEAD_OCTETS: usize = 9;
 
-    /// Returns the octets before the write batch.
+    /// Returns the octets that precede the write batch.
     pub(super) fn head(term: u64) -> [u8; Self::HEAD_OCTETS] {
         let mut head = [PROPOSAL; Self::HEAD_OCTETS];
         head[1..].copy_from_slice(&term.to_le_bytes());
@@ -166,7 +166,7 @@ impl Wire for GroupMembership {
         let voters = Wire::take(input)?;
         let nodes: std::collections::BTreeMap<u64, MemberInfo> = Wire::take(input)?;
         if nodes.is_empty() {
-            // A group that is not bootstrapped yet.
+            // The membership is empty if the group is not bootstrapped yet.
             return Ok(Self::default());
         }
         Self::new(voters, nodes).map_err(|_| corrupt("group membership"))

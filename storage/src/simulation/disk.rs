@@ -1,4 +1,4 @@
-//! Simulated disk for tests: loses and reorders unsynced writes, runs full, or fails to sync.
+//! Simulated disk for tests: loses and reorders unsynced writes, fills up, or fails to sync.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +26,7 @@ struct State {
     /// Free space in octets; `None` for unlimited.
     room: Option<u64>,
     fails_to_sync: bool,
-    /// The next write that is longer than this writes only this many octets and then fails.
+    /// The next write that is longer than this many octets is cut off at that length and fails.
     cuts_write_at: Option<usize>,
     /// Number of operations until the disk fails for good.
     steps_left: Option<usize>,
@@ -71,7 +71,7 @@ impl SimulatedDisk {
         Self(Arc::new(Mutex::new(State { folders, files, removed, ..State::default() })))
     }
 
-    /// Blocks all operations until the result is dropped.
+    /// Blocks all operations until the returned guard is dropped.
     pub fn freeze(&self) -> impl Sized + '_ {
         self.0.lock()
     }
@@ -86,12 +86,13 @@ impl SimulatedDisk {
         self.0.lock().fails_to_sync = true;
     }
 
-    /// Makes the next write of more than `octets` octets fail after that many; `None` cancels this.
+    /// Makes the next write of more than `octets` octets fail after it has written `octets` octets; `None`
+    /// cancels this.
     pub fn cut_next_write(&self, octets: Option<usize>) {
         self.0.lock().cuts_write_at = octets;
     }
 
-    /// Makes all operations fail after this many more, as in a power loss.
+    /// Makes all operations fail after `steps` more operations, as in a power loss.
     pub fn die_after(&self, steps: usize) {
         self.0.lock().steps_left = Some(steps);
     }

@@ -22,8 +22,8 @@ const PAGE_OCTETS: usize = 4096;
 pub struct SimulatedFile {
     /// Content that readers see.
     now: Vec<u8>,
-    /// Content on disk after a failed sync. If `None`, the disk holds `now` with the changes in `unsynced`
-    /// undone.
+    /// Content on disk after a failed sync. If `None`, the content on disk is `now` without the changes in
+    /// `unsynced`.
     durable: Option<Vec<u8>>,
     /// Changes since the last sync, oldest first, each with the content that it replaced.
     unsynced: Vec<(Change, Before)>,

@@ -1,5 +1,5 @@
-//! Copies the objects with message bodies to the standby's own bucket as soon as the metadata names them, and deletes
-//! those that the primary region has deleted.
+//! Copies the objects with message bodies to the standby's own bucket as soon as the metadata refers to them,
+//! and deletes the copies of objects that the primary region has deleted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,7 +22,7 @@ use crate::limits::{
 use crate::raft::Group;
 use crate::{Error, Result};
 
-/// Hash in the record of an unfinished copy. A later run deletes or repeats the copy.
+/// Placeholder hash in the record of an unfinished copy. A later run deletes or repeats the copy.
 const BEGUN: [u8; 32] = [0; 32];
 
 /// What a standby copies, and where to.
@@ -33,13 +33,13 @@ pub struct BodyCopyConfig {
     pub target: Bucket,
     /// Owner with which the standby's bucket is marked: see [`super::copy_owner`].
     pub owner: [u8; 16],
-    /// Database of this node alone, which records what was copied.
+    /// This node's private database, which records what was copied.
     pub records: Database,
-    /// Limit for reading and writing; `None`: as fast as possible.
+    /// Rate limit for reading and writing; `None` for no limit.
     pub octets_per_second: Option<u64>,
 }
 
-/// The copy of all message bodies of a standby.
+/// A standby's copy of all message bodies.
 pub struct BodyCopy {
     queue: Arc<CopyQueue>,
     /// The metadata as read through the primary region. It shows which objects that region has deleted.
@@ -48,23 +48,23 @@ pub struct BodyCopy {
     copier: RecordedCopier,
     target: Arc<ObjectClient>,
     records: Database,
-    /// Whether everything was compared and copied since the start.
+    /// Whether everything was compared and copied since this process started.
     is_compared: AtomicBool,
-    /// Objects copied since the start.
+    /// Objects copied since this process started.
     copied: AtomicU64,
-    /// The last error, until an object is copied again.
+    /// The last error. It is cleared when an object is copied successfully.
     problem: Mutex<Option<String>>,
 }
 
 /// How complete the copy is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodyCopyStatus {
-    /// Time since the copy last contained all objects that the replica of the metadata named. `None` until
-    /// the first full comparison since the start has finished.
+    /// Time since the copy last contained all objects that the replica of the metadata referred to. `None`
+    /// until this process has finished its first full comparison.
     pub age: Option<Duration>,
     /// Objects that are not copied yet. During a comparison the number may be too low.
     pub waiting_objects: u64,
-    /// Objects copied since the start.
+    /// Objects copied since this process started.
     pub copied_objects: u64,
     /// Why objects cannot be copied at present.
     pub problem: Option<String>,
@@ -120,7 +120,7 @@ impl BodyCopy {
         );
     }
 
-    /// Checks and marks the standby's bucket, and removes what an interrupted run has left.
+    /// Checks and marks the standby's bucket, and removes the leftovers of an interrupted run.
     async fn prepare(&self) -> Result<()> {
         self.target.check().await?;
         self.copier.abort_uploads().await
@@ -181,8 +181,8 @@ impl BodyCopy {
         }
     }
 
-    /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks it although
-    /// the metadata names it.
+    /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
+    /// object although the metadata refers to it.
     async fn copy_once(&self, name: ObjectName, octets: Option<u64>, origin: Origin) -> Result<bool> {
         if is_copied(&self.records, name).await? {
             return Ok(true);
@@ -210,7 +210,7 @@ impl BodyCopy {
         run.await
     }
 
-    /// Compares everything at the start, after missed changes, and once a day.
+    /// Runs a full comparison at startup, after missed changes, and once a day.
     async fn compare_at_intervals(&self) {
         loop {
             self.queue.comparison_begins();
@@ -235,7 +235,8 @@ impl BodyCopy {
         }
     }
 
-    /// Copies all objects that the replica of the metadata names and the copy lacks.
+    /// Copies all objects that the local replica of the metadata refers to and that are missing from the
+    /// copy.
     async fn compare(&self) -> Result<()> {
         let replica = self.replica()?;
         for range in naming_ranges() {
@@ -264,7 +265,7 @@ impl BodyCopy {
             tokio::time::sleep(STANDBY_DELETE_INTERVAL).await;
             for name in self.queue.take_dropped() {
                 if let Err(error) = self.delete_if_unknown(name).await {
-                    // The next comparison finds it.
+                    // The next comparison will find the object again.
                     tracing::debug!(%error, object = %name.path(), "cannot delete the copy of an object");
                 }
             }
@@ -281,9 +282,9 @@ impl BodyCopy {
         Ok(())
     }
 
-    /// Deletes the copy of an object that the metadata does not know any more. The local replica is not
-    /// enough to decide this, because after a restart it may be older than it was when it named the object.
-    /// So an object that the replica lacks is also looked up in the primary region.
+    /// Deletes the copy of an object that the metadata no longer refers to. The local replica is not enough
+    /// to decide this, because after a restart the replica may have fallen back to a state from before the
+    /// object was created. So an object that the replica lacks is also looked up in the primary region.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
         let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         if !is_recorded
@@ -316,7 +317,7 @@ impl BodyCopy {
     }
 }
 
-/// Returns whether a standby has copied an object, by its records.
+/// Returns whether the standby's records show that it has copied the object.
 pub(super) async fn is_copied(records: &Database, name: ObjectName) -> Result<bool> {
     let value = records.begin().get_snapshot(&state::copy(name)).await?;
     Ok(value

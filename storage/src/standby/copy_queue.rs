@@ -1,5 +1,5 @@
-//! The objects that wait to be copied, and those that may have to be deleted. Filled while the node's member of the
-//! group `mail` applies commits, and by comparisons of everything.
+//! The objects that wait to be copied, and those that may have to be deleted. The queue is filled by the
+//! commits that this node applies in the group `mail`, and by full comparisons.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::types::Backoff;
 
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
-/// Usual age of the oldest body in a segment that packing did not wait for.
+/// Typical age of the oldest body in a segment, if packing did not wait for the standby to copy that segment.
 const PACKED_AGE: Duration = Duration::from_secs(60);
 
 /// Shared by the observer of the replica and the tasks that copy.
@@ -35,11 +35,11 @@ struct Waiting {
     objects: HashMap<ObjectName, WaitingObject>,
     /// Number of waiting objects that a comparison has found.
     backlog: usize,
-    /// Segments that were copied while they were uploaded. The metadata does not name them yet.
+    /// Segments that were copied while they were being uploaded. The metadata does not refer to them yet.
     early: HashSet<ObjectName>,
-    /// Objects that the metadata may no longer know.
+    /// Objects that the metadata may no longer refer to.
     dropped: HashSet<ObjectName>,
-    /// Since when changes were missed.
+    /// Time of the first missed change, if changes were missed.
     missed_since: Option<Instant>,
     /// Value of `missed_since` when the running comparison began.
     comparing_since: Option<Instant>,
@@ -50,7 +50,7 @@ struct Waiting {
 pub(super) enum Origin {
     /// It is a segment that is being uploaded.
     Uploading,
-    /// A recent commit has named it in the metadata.
+    /// A recent commit has added it to the metadata.
     Committed,
     /// A comparison has found it.
     Backlog,
@@ -68,7 +68,7 @@ pub(super) struct Wanted {
 struct WaitingObject {
     octets: Option<u64>,
     origin: Origin,
-    /// When the oldest message in it was received, at the latest.
+    /// Upper bound of the time at which the oldest message in the object was received.
     since: Instant,
     is_running: bool,
     retry_at: Option<Instant>,
@@ -76,7 +76,8 @@ struct WaitingObject {
 }
 
 impl CopyQueue {
-    /// Adds an object that was just committed or is being uploaded. Beyond the limit, notes that changes were missed.
+    /// Adds an object that was just committed or is being uploaded. If the queue is full, records instead
+    /// that changes were missed.
     fn add(&self, wanted: Wanted) {
         let mut waiting = self.waiting.lock();
         if wanted.origin == Origin::Committed && waiting.early.remove(&wanted.name) {
@@ -91,7 +92,8 @@ impl CopyQueue {
         self.added.notify_one();
     }
 
-    /// Adds an object that a comparison has found. Waits while many of them are not copied yet.
+    /// Adds an object that a comparison has found. Waits while many objects from comparisons are not copied
+    /// yet.
     pub(super) async fn add_backlog(&self, name: ObjectName, octets: Option<u64>) {
         loop {
             let is_added = {
@@ -116,7 +118,7 @@ impl CopyQueue {
         }
     }
 
-    /// Returns the next object to copy. `None` if all are being copied or wait for a retry.
+    /// Returns the next object to copy. `None` if all objects are being copied or are waiting for a retry.
     pub(super) fn next(&self) -> Option<Wanted> {
         let (mut waiting, now) = (self.waiting.lock(), Instant::now());
         let is_due =
@@ -143,11 +145,11 @@ impl CopyQueue {
         self.remove(name, &mut self.waiting.lock());
     }
 
-    /// Removes a segment that was copied while it was uploaded.
+    /// Removes a segment that was copied while it was being uploaded.
     pub(super) fn early_done(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
-        // Add it to `early` only if the metadata does not name it yet. Otherwise nothing would ever remove it
-        // from that list.
+        // Add the segment to `early` only if the metadata does not refer to it yet. Otherwise nothing would
+        // ever remove it from that list.
         let is_early = waiting.objects.get(&name).is_some_and(|object| object.origin == Origin::Uploading);
         if is_early && waiting.early.len() < STANDBY_QUEUE_OBJECTS {
             waiting.early.insert(name);
@@ -164,7 +166,7 @@ impl CopyQueue {
         }
     }
 
-    /// Lets a failed object wait before it is tried again.
+    /// Schedules a retry, after a backoff, for an object that could not be copied.
     pub(super) fn retry(&self, name: ObjectName) {
         if let Some(object) = self.waiting.lock().objects.get_mut(&name) {
             object.is_running = false;
@@ -173,7 +175,7 @@ impl CopyQueue {
     }
 
     /// Like [`Self::retry`], for an object that the primary region's bucket lacks. Gives up after about a
-    /// minute. The next comparison tries it again.
+    /// minute. The next comparison tries the object again.
     pub(super) fn retry_missing(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
         if waiting.objects.get(&name).is_some_and(|object| object.backoff.is_at_max()) {
@@ -206,8 +208,8 @@ impl CopyQueue {
         self.waiting.lock().comparing_since = None;
     }
 
-    /// Returns the number of waiting objects that the metadata names, and the age of the oldest message in
-    /// them.
+    /// Returns the number of waiting objects that the metadata refers to, and the age of the oldest message
+    /// in those objects.
     pub(super) fn state(&self) -> (usize, Option<Duration>) {
         let waiting = self.waiting.lock();
         let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);
@@ -250,7 +252,7 @@ impl ReplicaObserver for CopyQueue {
         for write in batch.transactions.iter().flatten() {
             match write {
                 WriteOp::Set(key, value, _) | WriteOp::SetInline(key, value) => {
-                    // The comparison reports corrupt records.
+                    // Corrupt records are ignored here, because the full comparison reports them.
                     if let Ok(Some((name, octets))) = object_named_by(key, value) {
                         self.add(Wanted { name, octets, origin: Origin::Committed });
                     } else if let Some(name) = uploading_segment(key, value) {

@@ -13,21 +13,22 @@ use crate::queue::{self, Entry};
 use crate::types::{OperationId, QueueId, Secret};
 use crate::{Error, Result};
 
-/// What a node of the former primary region has on its disk. Can only be read.
+/// The data that a node of the former primary region has on its disk. It is read-only.
 pub struct FormerPrimary {
     /// Its domains and accounts.
     pub directory: Directory,
     pub(super) mail: MailStore,
     pub(super) bodies: BodyStore,
     pub(super) database: Database,
-    /// Number of the data loss with which this installation went on without that region.
+    /// Number of the data loss that this installation recorded when it took over from the former primary
+    /// region.
     pub(super) loss: u64,
 }
 
 impl FormerPrimary {
     /// Opens the databases of the stopped node, and the bucket of its region. `now` is the mail store of this
-    /// installation. `Invalid` if no data loss separates the two, or if the release that recovered from the
-    /// loss did not record the state of the mailboxes.
+    /// installation. `Invalid` if no data loss separates the two installations, or if the release that
+    /// recovered from the loss did not record the state of the mailboxes.
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,

@@ -1,6 +1,6 @@
 //! Merges into this installation the mail that a former primary region accepted for an account after the
-//! regions were separated. The mail is added as new messages. Can be repeated: the transaction that adds a
-//! message also records its id.
+//! regions were separated. The mail is added as new messages. The merge can be repeated, because the
+//! transaction that adds a message also records its id.
 
 use std::collections::HashMap;
 
@@ -18,17 +18,17 @@ use crate::mailstore::{
 };
 use crate::types::{AccountId, ImportId, MailboxId, MailboxKey, Timestamp, Uid};
 
-/// This installation, into which the mail is merged.
+/// Merges the mail of accounts from the former primary region into this installation.
 pub struct AccountMerge<'a> {
     /// The former primary region.
     pub former: &'a FormerPrimary,
     /// Metadata of this installation.
     pub database: &'a Database,
-    /// Its mailboxes.
+    /// Mail store of this installation.
     pub mail: &'a MailStore,
-    /// Its message bodies.
+    /// Body store of this installation.
     pub bodies: &'a BodyStore,
-    /// Whether to count the messages only.
+    /// Whether to only count the messages, without merging them.
     pub is_dry_run: bool,
     /// Receives the number of messages that were compared.
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
@@ -39,16 +39,16 @@ pub struct AccountMerge<'a> {
 pub struct MergedMailbox {
     /// Name of the mailbox in the former primary region.
     pub name: MailboxName,
-    /// Messages that were merged, or would be.
+    /// Messages that were merged, or that would be merged if this were not a dry run.
     pub new: u64,
-    /// Messages that this installation has or had. They were merged before, or were only moved or copied in
-    /// the former primary region, or arrived here too.
+    /// Messages that this installation already has, or once had. They were merged before, or were only moved
+    /// or copied in the former primary region, or arrived here too.
     pub known: u64,
     /// Messages that cannot be read, or were refused.
     pub failed: u64,
 }
 
-/// Messages that have arrived here since the regions were separated, by date and size.
+/// Messages that have arrived here since the regions were separated, keyed by date and size.
 type Arrivals = HashMap<(Timestamp, u64), Vec<(MailboxId, Uid)>>;
 
 impl AccountMerge<'_> {
@@ -124,7 +124,7 @@ impl AccountMerge<'_> {
         Ok(arrivals)
     }
 
-    /// Returns those of the messages that this installation neither has nor had.
+    /// Returns the given messages that this installation does not have and never had.
     async fn unknown<'r>(
         &self,
         batch: &'r [MessageMetadata],
@@ -153,8 +153,8 @@ impl AccountMerge<'_> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);
         }
-        // This installation may have deleted the body since, so also check its references in the former
-        // primary region.
+        // This installation may have deleted the body since, so also check the body's references in the
+        // former primary region.
         let mut tx = self.former.database.begin();
         for owner in owners_of(&mut tx, record.body, Some(MERGED_BODY_OWNERS)).await? {
             if let Owner::Message { mailbox, uid } | Owner::Expunged { mailbox, uid } = owner
@@ -201,8 +201,8 @@ impl AccountMerge<'_> {
         Ok(false)
     }
 
-    /// Returns the mailbox with the same id, which may have another name now, or else the one with the same name.
-    /// Creates it if necessary.
+    /// Returns the mailbox with the same id, which may have another name now, or else the mailbox with the
+    /// same name. Creates the mailbox if necessary.
     async fn ensure_mailbox(&self, old: &Mailbox, account: AccountId) -> Result<MailboxId> {
         let present = self.mail.mailboxes(account).await?;
         let same_id = present.iter().find(|mailbox| mailbox.id == old.id);
@@ -278,8 +278,8 @@ async fn next_batch(
     Ok(batch)
 }
 
-/// Returns the id by which the account records the message. The id is the same whichever node of the former
-/// primary region is merged.
+/// Returns the id by which the account records the message. The id is the same no matter which node of the
+/// former primary region supplies the data.
 fn merge_id(record: &MessageMetadata) -> ImportId {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 message of a former primary region");
     hasher.update(&record.account.0.to_be_bytes());
@@ -338,7 +338,7 @@ mod tests {
             self.mail.mailbox(account.id, &name.parse().expect("a name")).await.expect("exists").id
         }
 
-        /// Returns the texts of a mailbox.
+        /// Returns the texts of the messages in a mailbox.
         async fn texts(&self, account: &Account, name: &str) -> Vec<String> {
             let mailbox = self.mailbox(account, name).await;
             let mut records = std::pin::pin!(self.mail.records(account.id, mailbox, Uid::MIN..=Uid::MAX));
@@ -396,7 +396,7 @@ mod tests {
         };
         assert!(open().await.is_err(), "there was no promotion");
         for _ in 0..2 {
-            // As if an interrupted promotion was repeated.
+            // Record the loss twice, as if an interrupted promotion had been repeated.
             record_data_loss(&north.database).await.expect("commits");
         }
         north.mail.skip_lost_ids().await.expect("skips");

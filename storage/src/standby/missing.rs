@@ -11,7 +11,7 @@ use crate::types::Timestamp;
 /// Messages that would lack their bodies without the primary region's bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MissingBodies {
-    /// Objects with message bodies that the metadata names.
+    /// Number of objects with message bodies that the metadata refers to.
     pub objects: u64,
     /// Objects that are not copied yet.
     pub missing_objects: u64,
@@ -21,7 +21,7 @@ pub struct MissingBodies {
     pub queued: u64,
     /// When the oldest of the messages in mailboxes was received.
     pub oldest: Option<Timestamp>,
-    /// When the newest was received.
+    /// When the newest of the messages in mailboxes was received.
     pub newest: Option<Timestamp>,
 }
 

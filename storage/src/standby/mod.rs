@@ -2,9 +2,10 @@
 //! can take over without the primary region's bucket (`docs/decisions/0021`).
 //!
 //! Reading order: `copy_queue` (objects to copy, from the node's replica of the metadata), `body_copy`
-//! (copies and deletes them), `missing` (messages that would lack their bodies now), `rehearsal` (dry run of
-//! a promotion), `takeover` (the copy becomes the storage of bodies). After a promotion: `former` (the stores
-//! of the former primary region), `merge` (adds the mail that only that region has accepted).
+//! (copies and deletes them), `missing` (messages that would lack their bodies if the standby were promoted
+//! now), `rehearsal` (dry run of a promotion), `takeover` (makes the copy the body store). After a promotion:
+//! `former` (the stores of the former primary region), `merge` (adds the mail that only that region has
+//! accepted).
 
 mod body_copy;
 mod copy_queue;

@@ -19,7 +19,7 @@ pub struct RehearsedData<'a> {
     pub metadata: Arc<dyn LocalReplica>,
     /// The bucket that the node would use.
     pub bucket: Bucket,
-    /// Records of what was copied there; `None` if it is the primary region's bucket.
+    /// Records of what was copied to `bucket`; `None` if `bucket` is the primary region's bucket.
     pub records: Option<&'a Database>,
     /// Decrypts the bodies.
     pub cluster_key: Secret<[u8; 32]>,
@@ -30,9 +30,9 @@ pub struct RehearsedData<'a> {
 pub struct Rehearsal {
     /// Messages that would lack their bodies; `None` if the node would use the primary region's bucket.
     pub missing: Option<MissingBodies>,
-    /// Random bodies that were read and decrypted.
+    /// Number of randomly chosen bodies that were read and decrypted.
     pub read_bodies: u64,
-    /// Those among them that could not be read, with the reason.
+    /// The chosen bodies that could not be read, each with the reason.
     pub damaged: Vec<(BodyId, String)>,
 }
 
@@ -61,7 +61,7 @@ pub async fn rehearse(data: RehearsedData<'_>) -> Result<Rehearsal> {
             Ok(()) => {}
             Err(error @ (Error::Unavailable(_) | Error::Closed)) => return Err(error),
             Err(error) => {
-                // It may have been deleted or packed meanwhile.
+                // The body may have been deleted or packed meanwhile.
                 let now = body_after(&mut database.begin(), id).await?;
                 if now == Some((id, object)) {
                     result.damaged.push((id, error.to_string()));

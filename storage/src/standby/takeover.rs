@@ -1,11 +1,11 @@
-//! Makes a standby's copy the storage of bodies, after its region has become the primary one.
+//! Makes a standby's copy the body store, after the standby's region has become the primary region.
 
 use crate::bodies::objects::BucketOwnerId;
 use crate::kv::Database;
 use crate::{Result, bodies};
 
-/// Returns the owner that the bucket of a standby is marked with. It differs from that of the primary
-/// region's bucket, so that no node of either region uses the other region's bucket by mistake.
+/// Returns the owner that the bucket of a standby is marked with. This owner differs from the owner of the
+/// primary region's bucket, so that no node of either region uses the other region's bucket by mistake.
 pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 owner of a standby's bucket");
     hasher.update(&cluster);
@@ -15,8 +15,8 @@ pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
     owner
 }
 
-/// Records that all bodies are in the bucket with this owner now. Does nothing if that is recorded. To be called before
-/// the body store is opened.
+/// Records that all bodies are now in the bucket with this owner. Does nothing if that is already recorded.
+/// To be called before the body store is opened.
 pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
     bodies::objects::set_owner(metadata, BucketOwnerId(owner)).await
 }

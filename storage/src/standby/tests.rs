@@ -1,4 +1,4 @@
-//! A standby's copy of the bodies, beside a group of one node and two folders.
+//! Tests of a standby's copy of the bodies, with a group of one node and two folders as buckets.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ const NODE: NodeId = NodeId(4);
 const ACCOUNT: AccountId = AccountId(1);
 const OWNER: [u8; 16] = [9; 16];
 
-/// Reaches no other node.
+/// A transport that reaches no other node.
 struct Alone;
 
 #[async_trait]
@@ -170,7 +170,7 @@ async fn copy_follows_commits_and_deletions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn packing_waits_again_when_standby_returns() {
     let region = Region::new().await;
-    // The link is cut right after an announcement.
+    // The link between the regions is cut right after an announcement.
     announce_standby(&region.db, NODE.0).await.expect("announced");
     region.append(1000, 1).await;
     region.bodies.pack_once().await.expect("packs without the standby");

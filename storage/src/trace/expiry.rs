@@ -1,4 +1,4 @@
-//! Deletes old periods, by age and by total size.
+//! Deletes old periods of the trace, by age and by total size.
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use crate::types::Timestamp;
 pub struct Retention {
     /// How long after its last step a period is kept, by the store clock.
     pub age: Duration,
-    /// Maximum octets of all periods. Above it the oldest are deleted early.
+    /// Maximum octets of all periods. Above this limit, the oldest periods are deleted early.
     pub octets: u64,
 }
 
 /// What was deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ExpiredPeriods {
-    /// Periods that had reached their age.
+    /// Periods that had reached the retention age.
     pub by_age: usize,
     /// Periods deleted earlier, because the trace was too large.
     pub by_size: usize,
@@ -35,7 +35,8 @@ struct Stored {
 }
 
 impl TraceStore {
-    /// Deletes what is older than the retention or over its size. The newest period always stays.
+    /// Deletes the periods that exceed the age limit or the size limit of `retention`. The newest period is
+    /// never deleted.
     pub async fn expire(&self, retention: Retention) -> Result<ExpiredPeriods> {
         let (now, mut expired) = (self.now().await?, ExpiredPeriods::default());
         let periods = self.stored_periods().await?;
@@ -69,7 +70,7 @@ impl TraceStore {
     }
 
     /// Clears the period. If steps were added meanwhile, its `keys::written` key stays, so that a later run
-    /// finds and deletes them.
+    /// finds and deletes those steps.
     async fn delete(&self, stored: &Stored) -> Result<()> {
         self.database.clear_range_in_batches(keys::steps_in(self.log, stored.period)).await?;
         self.database.clear_range_in_batches(keys::terms_in(self.log, stored.period)).await?;

@@ -1,4 +1,4 @@
-//! Checks of everything that the trace decodes.
+//! Fuzz checks of everything that the trace decodes.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use super::step::StoredSteps;
 use crate::Result;
 use crate::fuzzing::{Check, record};
 
-/// The order is part of the fuzz corpus: append only.
+/// The order is part of the fuzz corpus, so add new checks only at the end.
 pub(crate) const CHECKS: &[Check] = &[record::<StoredSteps>, key];
 
 fn key(octets: &Bytes) -> Result<()> {

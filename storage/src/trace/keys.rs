@@ -62,12 +62,12 @@ pub(super) fn size(log: Log, period: Period) -> Bytes {
     log.key(SIZE, period).finish()
 }
 
-/// Returns the range of the keys [`written`] of all periods.
+/// Returns the range that contains the [`written`] keys of all periods.
 pub(super) fn all_written(log: Log) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(log.subspace()).u8(WRITTEN).finish())
 }
 
-/// Reads the period from a key [`written`].
+/// Reads the period from a [`written`] key.
 pub(super) fn period_in(log: Log, key: &[u8]) -> Result<Period> {
     let mut reader = KeyReader::new(key, log.subspace())?;
     reader.u8()?;
@@ -89,7 +89,7 @@ pub(super) fn steps_in(log: Log, period: Period) -> KeyRange {
     KeyRange::prefix(&log.key(STEPS, period).finish())
 }
 
-/// Reads the message from a key of steps.
+/// Reads the message's queue id from a [`steps`] key.
 pub(super) fn message_in_steps(log: Log, key: &[u8]) -> Result<QueueId> {
     let mut reader = KeyReader::new(key, log.subspace())?;
     reader.u8()?;
@@ -109,7 +109,7 @@ pub(super) fn terms_in(log: Log, period: Period) -> KeyRange {
     KeyRange::prefix(&log.key(TERM, period).finish())
 }
 
-/// Reads the message from a key of a search term.
+/// Reads the message's queue id from the key of a search term.
 pub(super) fn message_in_term(log: Log, key: &[u8]) -> Result<QueueId> {
     let mut reader = KeyReader::new(key, log.subspace())?;
     reader.u8()?;

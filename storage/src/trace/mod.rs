@@ -4,8 +4,8 @@
 //! Reading order: [`Step`] and [`TracedSteps`] (what is stored), the keys, [`TraceStore`] (adds and reads),
 //! searching, and the deletion of old steps. The audit log has the same form, in keys of its own.
 //!
-//! Steps are grouped by periods of four hours, by the time in the message's queue id. All steps of a message
-//! are in one period, and a period is deleted as a whole.
+//! Steps are grouped into periods of four hours, according to the time in the message's queue id. All steps
+//! of a message are in one period, and a period is deleted as a whole.
 
 mod expiry;
 #[cfg(any(test, fuzzing))]

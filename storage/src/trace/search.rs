@@ -16,7 +16,7 @@ pub struct Search {
     pub since: Option<Timestamp>,
     /// Latest time of the queue id.
     pub until: Option<Timestamp>,
-    /// Only messages before this one: the end of the previous page.
+    /// Restricts the search to messages before this one, which is where the previous page ended.
     pub before: Option<QueueId>,
 }
 

@@ -16,7 +16,7 @@ pub struct Step {
     pub details: Vec<(String, String)>,
 }
 
-/// What a message can be found by, apart from its id. Case does not matter.
+/// A search term by which a message can be found, apart from its id. Terms are case-insensitive.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Term {
     /// Address or domain of a sender.
@@ -31,7 +31,7 @@ pub enum Term {
     Object(String),
 }
 
-/// Steps of one message, and what it can be found by.
+/// Steps of one message, and the search terms by which the message can be found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TracedSteps {
     /// Queue id of the message.
@@ -52,7 +52,7 @@ impl Record for StoredSteps {
     const VERSION: u8 = 1;
 }
 
-/// Hash of a search term, as in keys.
+/// Hash of a search term, as stored in keys.
 pub(super) type TermHash = [u8; 8];
 
 impl Term {

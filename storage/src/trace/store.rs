@@ -1,4 +1,4 @@
-//! Adds steps in batches, and reads those of a message.
+//! Adds steps in batches, and reads the steps of a message.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use idna::uts46::{DnsLength, Hyphens, Uts46};
 use serde::{Deserialize, Serialize};
 
 /// ASCII characters that are invalid in domain names. `_` is allowed: host names exclude it (RFC 952), but
-/// domain names that senders use contain it (RFC 2181 §11).
+/// some domain names that senders use do contain it (RFC 2181 §11).
 const DENIED: AsciiDenyList = AsciiDenyList::new(true, "!\"#$%&'()*+,/:;<=>?@[\\]^`{|}~");
 
 /// A normalized domain name: lower case, A-labels (RFC 5890), no trailing dot, 1 to 253 octets.
@@ -81,8 +81,8 @@ impl fmt::Debug for DomainName {
 
 /// An address `local-part@domain`: the local part unquoted and as written, the domain normalized.
 ///
-/// Two addresses are equal if their texts are. The directory compares [`Address::lookup_key`] instead, which
-/// ignores the case of the local part, as all common mail systems do.
+/// Two addresses are equal if their texts are equal. The directory compares [`Address::lookup_key`] instead,
+/// which ignores the case of the local part, as all common mail systems do.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Address {

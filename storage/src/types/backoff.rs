@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Delays between retries. Each is twice the one before, up to a maximum.
+/// Delays between retries. Each delay is twice the previous delay, up to a maximum.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Backoff {
     first: Duration,
@@ -18,8 +18,8 @@ impl Backoff {
         Self { first, max, min_factor: 1.0, failures: 0 }
     }
 
-    /// Multiplies each delay by a random factor from `min_factor` (0 to 1) to 1, so that clients that failed
-    /// together do not retry together.
+    /// Multiplies each delay by a random factor between `min_factor` and 1, so that clients that failed
+    /// together do not retry together. `min_factor` must be between 0 and 1.
     #[must_use]
     pub const fn with_jitter(self, min_factor: f64) -> Self {
         Self { min_factor, ..self }
@@ -31,7 +31,7 @@ impl Backoff {
         Self { failures, ..self }
     }
 
-    /// Returns the delay before the next retry, and doubles the one after it.
+    /// Returns the delay before the next retry, and doubles the following delay.
     pub fn next_delay(&mut self) -> Duration {
         let longest = self.longest_delay();
         self.failures = self.failures.saturating_add(1);

@@ -12,7 +12,7 @@ pub const MONTHS: [&str; 12] =
 /// A calendar day. Ordered by time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Day {
-    /// The year with all digits.
+    /// The full year, such as 2024.
     pub year: i32,
     /// 1 to 12.
     pub month: u8,
@@ -55,7 +55,7 @@ impl Day {
         era * 146_097 + day_of_era - 719_468
     }
 
-    /// Returns the day of a time.
+    /// Returns the day on which a timestamp falls.
     pub fn from_timestamp(time: Timestamp) -> Self {
         Self::from_epoch_days(time.as_secs().div_euclid(SECONDS_PER_DAY))
     }

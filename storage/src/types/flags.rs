@@ -78,9 +78,9 @@ impl SystemFlags {
 /// Which flags a change may touch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FlagMask {
-    /// The system flags among them.
+    /// The system flags that may be changed.
     pub system: SystemFlags,
-    /// Whether keywords are among them.
+    /// Whether keywords may be changed.
     pub keywords: bool,
 }
 
@@ -100,8 +100,8 @@ impl FlagMask {
     }
 }
 
-/// A keyword: an IMAP `atom` of at most [`Keyword::MAX_OCTETS`] octets. Compared without regard to
-/// ASCII case (RFC 9051 §2.3.2), kept as first written.
+/// A keyword: an IMAP `atom` of at most [`Keyword::MAX_OCTETS`] octets. Keywords are compared without regard
+/// to ASCII case (RFC 9051 §2.3.2), but keep the spelling in which they were first written.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Keyword(Arc<str>);

@@ -31,7 +31,8 @@ numbered!(
     DomainId
 );
 numbered!(
-    /// Id of a mailbox in its account. Never reused there. Renaming the mailbox does not change it.
+    /// Id of a mailbox in its account. Never reused within that account. Renaming the mailbox does not change
+    /// it.
     MailboxId
 );
 numbered!(
@@ -78,7 +79,8 @@ impl fmt::Display for Uid {
 }
 
 /// Id of an encrypted body: its arrival time in milliseconds, then 80 random bits. Unique without
-/// coordination. Bodies that arrive together are stored together, and read together.
+/// coordination. Because ids sort by time, bodies that arrive together are stored together and can be read
+/// together.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BodyId(pub [u8; 16]);
 
@@ -145,7 +147,7 @@ impl QueueId {
         Self(id)
     }
 
-    /// Returns the time that it was created with.
+    /// Returns the time that the id contains.
     pub fn time(self) -> Timestamp {
         let mut value = [0; 16];
         value[6..].copy_from_slice(&self.0);

@@ -16,12 +16,12 @@ impl Timestamp {
         Self(since.as_millis() as i64)
     }
 
-    /// Converts milliseconds since the epoch; negative before it.
+    /// Creates a timestamp from milliseconds since the epoch. Negative values are before the epoch.
     pub const fn from_millis(millis: i64) -> Self {
         Self(millis)
     }
 
-    /// Converts seconds since the epoch; negative before it.
+    /// Creates a timestamp from seconds since the epoch. Negative values are before the epoch.
     pub const fn from_secs(secs: i64) -> Self {
         Self(secs.saturating_mul(1000))
     }
@@ -51,12 +51,12 @@ impl Timestamp {
         Self(self.0.saturating_sub(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
     }
 
-    /// Converts the time to another clock, which shows `to` when this one shows `from`.
+    /// Converts the time to another clock, which shows `to` when this timestamp's clock shows `from`.
     pub const fn convert_clock(self, from: Self, to: Self) -> Self {
         Self(self.0.saturating_add(to.0.saturating_sub(from.0)))
     }
 
-    /// Returns the time since `earlier`; zero if that is later.
+    /// Returns the time since `earlier`; zero if `earlier` is in fact later.
     pub fn since(self, earlier: Self) -> std::time::Duration {
         std::time::Duration::from_millis(self.0.saturating_sub(earlier.0).max(0) as u64)
     }

@@ -11,7 +11,8 @@ use crate::durable_fs;
 
 /// A file system.
 pub trait FileSystem: Send + Sync + 'static {
-    /// Opens a file for reading and writing. With `create_new` creates it, and fails if it exists.
+    /// Opens a file for reading and writing. If `create_new` is true, creates the file, and fails if it
+    /// already exists.
     fn open(&self, path: &Path, create_new: bool) -> io::Result<Arc<dyn File>>;
     /// Returns the names in a folder, in any order.
     fn list(&self, folder: &Path) -> io::Result<Vec<String>>;
@@ -19,7 +20,7 @@ pub trait FileSystem: Send + Sync + 'static {
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Creates a folder and its missing parents, durably.
     fn create_folder(&self, path: &Path) -> io::Result<()>;
-    /// Makes the names in a folder durable.
+    /// Makes a folder's list of file names durable.
     fn sync_folder(&self, path: &Path) -> io::Result<()>;
 }
 
@@ -43,8 +44,8 @@ pub trait File: Send + Sync + 'static {
 #[derive(Debug, Default)]
 pub struct OsFileSystem;
 
-/// Replaces everything after `end` by zeros up to `length`, durably, so that old data is never taken for an
-/// entry. Preallocates the space if the disk has enough.
+/// Durably replaces everything from `end` to `length` with zeros, so that old data is never taken for an
+/// entry. Preallocates the space if the disk has enough free space.
 pub(super) fn zero_tail(file: &dyn File, end: u64, length: u64) -> io::Result<()> {
     file.set_len(end)?;
     if let Err(error) = file.allocate(length) {

@@ -33,7 +33,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns a server's settings: a failed sync aborts the process.
+    /// Returns the settings for a server. With these settings, a failed sync aborts the process.
     pub fn new(folder: PathBuf) -> Self {
         let on_fatal: OnFatal = Arc::new(|error| {
             tracing::error!(%error, "sync of the log failed, its state on disk is unknown: aborting");
@@ -49,7 +49,8 @@ impl Config {
 pub struct SegmentInfo {
     /// Index of the first entry, which is also the file's name.
     pub first_index: u64,
-    /// Octets in use. For a value-only file after a restart, the file's length.
+    /// Octets in use. After a restart, this is the whole file's length if the file is kept only for separated
+    /// values.
     pub octets: u64,
     /// Whether the file is kept only for separated values.
     pub is_value_only: bool,
@@ -91,7 +92,7 @@ impl Log {
     }
 
     /// Appends entries after the last one. `done` is called on the writer thread with the position of each
-    /// payload once they are durable, and must not block. Results arrive in the order of the appends.
+    /// payload once the entries are durable, and must not block. Results arrive in the order of the appends.
     /// `Overloaded` if the queue is full. `done` gets `Unavailable` or `DiskFull` if the write failed, and
     /// `Unavailable` if an earlier append failed. In these cases the log is unchanged.
     pub fn append(
@@ -102,7 +103,7 @@ impl Log {
         self.queue.push(Job::Append(entries, Box::new(done)))
     }
 
-    /// Removes all entries after `index`, durably. They must not have been committed.
+    /// Removes all entries after `index`, durably. The removed entries must not have been committed.
     pub fn truncate_after(&self, index: u64, done: impl FnOnce(Result<()>) + Send + 'static) -> Result<()> {
         self.queue.push(Job::Truncate(index, Box::new(done)))
     }
@@ -118,12 +119,12 @@ impl Log {
         self.queue.push(Job::SkipTo(index, term, Box::new(done)))
     }
 
-    /// Returns the first entry's index; one more than the last if there is none.
+    /// Returns the first entry's index; one more than the last index if the log is empty.
     pub fn first_index(&self) -> u64 {
         self.segments.read().first_index
     }
 
-    /// Returns the last entry's index; 0 if there never was one.
+    /// Returns the last entry's index; 0 if the log never had an entry.
     pub fn last_index(&self) -> u64 {
         self.segments.read().last_index
     }
@@ -133,7 +134,7 @@ impl Log {
         self.segments.read().last_term
     }
 
-    /// Reads entries from the start of the range, at least one, until `octets` of payload are reached.
+    /// Reads entries from the start of the range until their payloads total `octets`, but at least one entry.
     /// `NotFound` for entries that were purged or are not written yet.
     pub fn read(&self, range: RangeInclusive<u64>, octets: usize) -> Result<Vec<Entry>> {
         let mut entries = Vec::new();
@@ -145,8 +146,8 @@ impl Log {
             // Appends wait for this lock, so release it before reading from the disk.
             let record = self.segments.read().locate(index)?;
             let entry = match record.read() {
-                // A truncation and new entries may have replaced the record meanwhile: retry under the lock,
-                // which blocks appends.
+                // A truncation and new entries may have replaced the record meanwhile, so retry under the
+                // lock, which blocks appends.
                 Err(Error::Corrupt(_)) => {
                     let segments = self.segments.read();
                     segments.locate(index)?.read()?
@@ -193,7 +194,8 @@ impl Log {
 
     /// Purges entries up to `index`, in whole files. Deletes the purged files that are in `removable`, which
     /// lists files by their first index. Keeps the other purged files for their separated values until a
-    /// later call. A file that was not complete when the caller examined the log must not be in `removable`.
+    /// later call. `removable` must not contain a file that was still being appended to when the caller
+    /// examined the log.
     pub fn purge(&self, index: u64, removable: &BTreeSet<u64>) -> Result<()> {
         let removed = {
             let mut segments = self.segments.write();
@@ -222,7 +224,7 @@ impl Log {
         Ok(())
     }
 
-    /// Finishes waiting jobs and stops the thread. Blocks.
+    /// Finishes waiting jobs and stops the thread. This call blocks.
     pub fn close(&self) {
         let Some(thread) = self.thread.lock().take() else { return };
         // Fails only if the thread has stopped already.

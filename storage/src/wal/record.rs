@@ -10,7 +10,7 @@
 //! ```
 //!
 //! After a crash, the last record may be incomplete. Recovery cuts off such a torn tail, but must report
-//! damage to synced data. It distinguishes them as follows:
+//! damage to synced data. It distinguishes the two cases as follows:
 //!
 //! - If `synced` in any later record is greater than the offset of the damaged record, the damaged record had
 //!   been synced. Octets in a payload may look like a record, so a later record counts only if its index is
@@ -28,7 +28,7 @@ use bytes::Bytes;
 /// Octets of a record's header.
 pub const HEADER_OCTETS: usize = 32;
 
-/// Range of the header that its own checksum covers.
+/// Range of the header that the header checksum covers.
 const HEADER_CRC_OF: Range<usize> = 4..28;
 
 /// Index of a sync marker: a record without payload that only states how much was synced.
@@ -48,7 +48,7 @@ pub struct Entry {
 /// Position of data in the log's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
-    /// The file, by the index of its first entry.
+    /// The file, identified by the index of its first entry.
     pub segment: u64,
     /// Offset in the file.
     pub offset: u64,
@@ -86,7 +86,7 @@ impl Header {
         })
     }
 
-    /// Returns whether `octets` begin with this header and its own checksum is right. Does not check the
+    /// Returns whether `octets` begin with this header and the header checksum is correct. Does not check the
     /// payload.
     pub fn header_is_valid(&self, octets: &[u8]) -> bool {
         octets.get(HEADER_CRC_OF).is_some_and(|octets| crc32c::crc32c(octets) == self.header_crc)
@@ -112,7 +112,7 @@ pub fn write(out: &mut Vec<u8>, entry: &Entry, synced: u64) {
     out.extend_from_slice(&(entry.payload.len() as u32).to_le_bytes());
     out.extend_from_slice(&entry.index.to_le_bytes());
     out.extend_from_slice(&entry.term.to_le_bytes());
-    // Files are shorter than 4 GiB. In a longer one, the capped value would still be correct, because at
+    // Files are shorter than 4 GiB. In a longer file, the capped value would still be correct, because at
     // least that much is synced.
     out.extend_from_slice(&u32::try_from(synced).unwrap_or(u32::MAX).to_le_bytes());
     let header_crc = crc32c::crc32c(&out[begin..][HEADER_CRC_OF]);

@@ -68,8 +68,8 @@ fn recover(file: &Arc<dyn File>, first_index: u64, is_last: bool) -> Result<Reco
     Ok(recovered)
 }
 
-/// Clears everything after the last record, durably, before anything is appended, so that old data is never
-/// mistaken for an entry.
+/// Reopens the last segment. Before anything is appended, durably clears everything after the last record, so
+/// that old data is never mistaken for an entry.
 pub(super) fn reopen_last(
     system: &dyn FileSystem,
     folder: &Path,

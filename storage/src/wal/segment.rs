@@ -1,5 +1,5 @@
 //! One file of the log (segment): a header with the index of its first entry, records, and zeros up to the
-//! preallocated end. Recovery works on octets, so that it can be tested and fuzzed without files.
+//! preallocated end. Recovery works on byte slices, so that it can be tested and fuzzed without files.
 
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,7 @@ pub fn path(folder: &Path, first_index: u64) -> PathBuf {
     folder.join(format!("{first_index:020}{SUFFIX}"))
 }
 
-/// Returns the index of the first entry from a file name; `None` if it is not a segment's.
+/// Returns the index of the first entry from a file name; `None` if the name is not that of a segment.
 pub fn first_index_of(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(SUFFIX)?;
     (digits.len() == 20).then(|| digits.parse().ok())?
@@ -42,8 +42,8 @@ pub struct Recovered {
     pub offsets: Vec<u32>,
     /// End of the last good record. A torn tail or zeros follow.
     pub end: u64,
-    /// Synced length according to the records. Later data may exist in the page cache only, after a failed
-    /// sync.
+    /// Synced length according to the records. After a failed sync, data beyond this length may exist only in
+    /// the page cache.
     pub synced: u64,
     /// Term of the last record.
     pub last_term: u64,
@@ -52,7 +52,7 @@ pub struct Recovered {
 }
 
 /// Recovers a segment from its octets. Only the last segment of the log may have a torn tail. Returns
-/// `Corrupt` if synced data is lost, which must never be cut off silently.
+/// `Corrupt` if synced data is lost, because damaged data that was synced must never be cut off silently.
 pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recovered> {
     let mut recovered = Recovered { offsets: Vec::new(), end: 0, synced: 0, last_term: 0, torn: false };
     if octets.get(..SEGMENT_HEADER_OCTETS) != Some(&header(first_index)[..]) {
@@ -85,8 +85,8 @@ pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recover
     Ok(recovered)
 }
 
-/// Handles a segment without a valid header. It is treated as an interrupted creation, unless a record in it
-/// states that something was synced.
+/// Handles a segment without a valid header. Its creation is assumed to have been interrupted, unless a
+/// record in it states that something was synced.
 fn recover_without_header(
     octets: &[u8],
     first_index: u64,
@@ -104,14 +104,14 @@ fn recover_without_header(
     Ok(recovered)
 }
 
-/// Returns whether a record after the damage at `damaged` states that this place had been synced. `next` is the
-/// index of the first entry that is missing.
+/// Returns whether a record after the damage at `damaged` states that the damaged position had been synced.
+/// `next` is the index of the first entry that is missing.
 fn was_synced(octets: &[u8], damaged: usize, next: u64) -> bool {
     let used = octets.iter().rposition(|octet| *octet != 0).map_or(0, |at| at + HEADER_OCTETS);
     let last = used.min(octets.len()).saturating_sub(HEADER_OCTETS);
     (damaged + 1..=last).any(|at| {
-        // Payloads contain text from outside, which may look like a record. So a record counts only if its
-        // index is possible at this position.
+        // Payloads contain untrusted text, which may look like a record. So a record counts only if its index
+        // is possible at this position.
         let most = next + ((at - damaged) / HEADER_OCTETS) as u64;
         let fits = |header: &Header| header.index == SYNC_MARKER || (next..=most).contains(&header.index);
         let candidate = Header::read(&octets[at..]).filter(|header| header.synced > damaged as u64);

@@ -10,7 +10,7 @@ use crate::{Error, Result};
 
 /// The log's files, shared with readers.
 pub(super) struct SegmentList {
-    /// Ascending by first index. The last one is the active one.
+    /// The files, ascending by first index. The last file is the active one.
     pub(super) list: Vec<Segment>,
     /// Index of the first entry that is not purged.
     pub(super) first_index: u64,
@@ -33,7 +33,7 @@ pub(super) struct Segment {
 
 /// Location of an entry's record.
 pub(super) struct RecordLocation {
-    /// First index of the file, which names it.
+    /// Index of the file's first entry, which is also the file's name.
     pub(super) segment: u64,
     /// Offset of the record in the file.
     pub(super) begin: u64,
@@ -61,7 +61,7 @@ impl SegmentList {
 }
 
 impl RecordLocation {
-    /// Reads the entry. `Corrupt` if another record is there.
+    /// Reads the entry. `Corrupt` if a different record is at this location.
     pub(super) fn read(&self) -> Result<Entry> {
         let Self { index, begin, end, .. } = *self;
         let mut octets = vec![0; (end - begin) as usize];

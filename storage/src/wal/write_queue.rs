@@ -1,4 +1,4 @@
-//! Jobs that wait for the writer thread, limited in octets and taken all at once.
+//! Queue of jobs for the writer thread. Its size is limited in octets, and the writer takes all jobs at once.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl WriteQueue {
         Ok(())
     }
 
-    /// Waits for jobs and returns all; returns none after the timeout.
+    /// Waits for jobs and returns all of them. Returns an empty list if the timeout expires.
     pub(super) fn take_all(&self, patience: Option<Duration>) -> VecDeque<Job> {
         let mut waiting = self.state.lock();
         while waiting.jobs.is_empty() {
@@ -68,7 +68,7 @@ impl WriteQueue {
         std::mem::take(&mut waiting.jobs)
     }
 
-    /// Rejects waiting and later jobs with `Closed`.
+    /// Rejects the queued jobs, and all later jobs, with `Closed`.
     pub(super) fn close(&self) {
         let jobs = {
             let mut waiting = self.state.lock();

@@ -137,7 +137,7 @@ impl Writer {
         }
     }
 
-    /// Writes all entries into one file, or none.
+    /// Writes either all entries, into a single file, or no entry.
     fn append(&mut self, entries: &[Entry]) -> Result<Vec<Position>> {
         let (last_index, last_term) = {
             let segments = self.segments.read();
@@ -171,7 +171,7 @@ impl Writer {
         Ok(offsets.iter().map(|offset| Position { segment, offset: offset + HEADER_OCTETS as u64 }).collect())
     }
 
-    /// Erases a failed write, so that its parts are never taken for an entry or for damage to one.
+    /// Erases a failed write, so that its parts are never taken for an entry or for a damaged entry.
     fn erase_failed_write(&mut self) -> Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
         file_system::zero_tail(&*current.file, current.end, current.allocated)
@@ -187,7 +187,7 @@ impl Writer {
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file even if
             // creating the next one fails, because the next file may reappear after a power loss, and its
-            // first index must then follow the last entry.
+            // first index must then still follow the last entry of this file.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);
@@ -222,7 +222,7 @@ impl Writer {
         // A file whose creation failed must not reappear after the truncation.
         self.files.sync_folder(&self.folder)?;
         let mut segments = self.segments.write();
-        // Keep the first file even if it is empty: it marks where the log continues.
+        // Keep the first file even if it is empty, because it marks where the log continues.
         while let Some(last) = segments.list.last()
             && last.first_index > index.max(segments.first_index)
             && !last.is_retained
@@ -273,8 +273,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Creates a file whose first index does not follow the last entry. If that fails, removes it durably,
-    /// because the log would have a gap if the file reappeared after a power loss.
+    /// Creates a file whose first index does not follow the last entry. If that fails, removes the file
+    /// durably, because the log would have a gap if the file reappeared after a power loss.
     fn create_after_gap(&mut self, first_index: u64) -> Result<ActiveSegment> {
         create(&*self.files, &self.folder, first_index, self.segment_octets).or_else(|error| {
             let removed = match self.files.remove(&segment::path(&self.folder, first_index)) {

@@ -1,5 +1,5 @@
-//! The flush thread: writes sealed memtables to files, expires old versions, and purges log segments that the
-//! tree's files cover. Nothing here delays a commit, unless a write stall waits for it.
+//! The flush thread: writes sealed memtables to files, expires old versions, and purges log segments once all
+//! their entries are in the tree's files. Commits wait for this thread only during a write stall.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -19,9 +19,9 @@ pub(super) struct FlushWorker<E> {
     pub(super) inbox: Arc<CommitQueue<E>>,
     pub(super) bell: Arc<WorkerSignal>,
     pub(super) life: Duration,
-    // Newest version at different times, ascending.
+    // Samples of the newest version and the time of each, oldest first.
     pub(super) version_times: VecDeque<(Instant, u64)>,
-    // Last log entry in the tree's files.
+    // Index of the last log entry that the tree's files contain.
     pub(super) persisted: u64,
     pub(super) values: ValueGc<E>,
 }
@@ -40,13 +40,13 @@ impl<E> FlushWorker<E> {
         }
     }
 
-    /// Flushes during replay, when the flush thread does not run yet.
+    /// Flushes memtables during the replay of the log, before the flush thread has started.
     pub(super) fn flush_while_replaying(&mut self) -> Result<()> {
         self.store.raise_floor(self.store.latest_version());
         self.flush_sealed()
     }
 
-    /// Raises the oldest readable version, and frees what only older reads needed.
+    /// Raises the oldest readable version, and frees the data that only reads at older versions needed.
     fn expire_versions(&mut self) {
         let (now, visible) = (Instant::now(), self.store.latest_version());
         if self.version_times.back().is_none_or(|(_, version)| *version < visible) {
@@ -54,7 +54,7 @@ impl<E> FlushWorker<E> {
         }
         let memory = self.store.tree.version_memtable_size_sum();
         let life = if memory > limits::RETAINED_MEMTABLE_OCTETS { TICK } else { self.life };
-        // A version's age counts from the moment when a newer one was seen.
+        // A version's age is measured from the moment when a newer version was first sampled.
         while let Some((since, next)) = self.version_times.get(1).copied()
             && now.duration_since(since) > life
         {
@@ -88,7 +88,7 @@ impl<E> FlushWorker<E> {
         Ok(())
     }
 
-    /// Deletes log segments that the tree's files cover and that hold no readable value.
+    /// Deletes each log segment once its entries are in the tree's files and it holds no readable value.
     fn purge(&mut self) -> Result<()> {
         let purgeable = self.persisted.min(self.store.purge_limit());
         let segments = self.store.log.segments();

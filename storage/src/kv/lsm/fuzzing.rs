@@ -18,7 +18,8 @@ fn entry(octets: &Bytes) -> Result<()> {
             assert_eq!(&octets[*at..*at + value.len()], value);
         }
     }
-    // The builder stores all values of a transaction inline or none, so a mixture cannot be encoded again.
+    // The builder stores all values of a transaction inline or none, so it cannot re-encode a batch that
+    // mixes the two forms.
     let Some(written) = again(&batch) else { return Ok(()) };
     let read = WriteBatch::decode(&written).expect("own form");
     assert_eq!(again(&read).expect("not mixed"), written);

@@ -3,8 +3,8 @@
 //!
 //! Reading order: [`write_batch`] (encoding of a log entry), [`values`] (encoding of values in the tree),
 //! [`store`] (applies entries), [`read`] (reads at versions), [`commit_queue`] and [`resolver`] (from queued
-//! transactions to an entry), [`flush`] with [`value_gc`] and [`compaction`] (maintenance), [`workers`] (its
-//! threads), [`bulk_load`] (fills a tree from another store).
+//! transactions to an entry), [`flush`] with [`value_gc`] and [`compaction`] (maintenance), [`workers`] (the
+//! maintenance threads), [`bulk_load`] (fills a tree from another store).
 
 pub(crate) mod bulk_load;
 pub(crate) mod commit_queue;

@@ -1,4 +1,4 @@
-//! Reads the tree at versions: single values, parts of ranges, and scans of everything.
+//! Reads the tree at a given version: single values, parts of ranges, and full scans.
 
 use std::ops::Bound;
 use std::path::Path;
@@ -74,8 +74,8 @@ impl LsmStore {
         Ok(())
     }
 
-    /// Scans all user pairs at the newest version, in key order. However long that takes, no log segment is
-    /// deleted meanwhile.
+    /// Scans all user pairs at the newest version, in key order. No log segment is deleted during the scan,
+    /// however long it takes.
     pub(crate) fn full_scan(self: &Arc<Self>) -> Result<FullScan> {
         self.full_scans.fetch_add(1, Ordering::AcqRel);
         let held = ScanGuard(self.clone());
@@ -108,7 +108,7 @@ impl LsmStore {
     }
 
     /// Reads a separated value that was found at version `at`. Once that version has expired, the value's log
-    /// segment may be gone: `TooOld`.
+    /// segment may be gone, and the read then fails with `TooOld`.
     pub(crate) fn value_read_at(&self, at: u64, place: ValuePointer) -> Result<Bytes> {
         self.value_at(place).map_err(|error| if at < self.oldest_version() { Error::TooOld } else { error })
     }
@@ -149,21 +149,21 @@ impl LsmStore {
 /// Scan of all user pairs at one version.
 pub(crate) struct FullScan {
     pairs: Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send>,
-    /// Version of all pairs.
+    /// Version at which all pairs are read.
     pub(crate) version: Version,
     held: ScanGuard,
-    // Free space below which the scan ends, in octets.
+    // The scan ends when the free disk space falls below this many octets.
     reserve_octets: u64,
     // Number of pairs read.
     read: u64,
 }
 
-/// Pairs between two checks of the free space.
+/// Number of pairs that are read between two checks of the free disk space.
 const SPACE_CHECK_PAIRS: u64 = 1024;
 
 impl FullScan {
-    /// Ends the scan with `DiskFull` when less than this is free, since no log segment is deleted during the
-    /// scan and the disk could fill up.
+    /// Ends the scan with `DiskFull` when less than `reserve_octets` of disk space is free, since no log
+    /// segment is deleted during the scan and the disk could fill up.
     pub(crate) fn with_reserve(self, reserve_octets: u64) -> Self {
         Self { reserve_octets, ..self }
     }

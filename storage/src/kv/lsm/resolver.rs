@@ -1,5 +1,5 @@
-//! Resolves queued transactions: checks each for conflicts with earlier writes, including those of entries in
-//! flight, and encodes the writes of the transactions without conflicts as one log entry.
+//! Resolves queued transactions: checks each for conflicts with earlier writes, including the writes of log
+//! entries in flight. Then encodes the writes of the conflict-free transactions as one log entry.
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -25,8 +25,8 @@ impl Resolver {
         Self { window: ConflictWindow::new(applied), next_version: applied.0 + 1 }
     }
 
-    /// Resolves transactions in order. Returns `prefix` followed by the batch of the transactions without
-    /// conflicts; `None` if there are none.
+    /// Resolves transactions in order. Returns `prefix` followed by the write batch of the conflict-free
+    /// transactions, or `None` if no transaction is left to commit.
     pub(crate) fn resolve(
         &mut self,
         pending: Vec<PendingCommit>,
@@ -38,7 +38,8 @@ impl Resolver {
         let mut waiting = Vec::with_capacity(pending.len());
         for pending in pending {
             // If the caller has stopped waiting, it may already have reported a failure, so the transaction
-            // must not be committed. Relocated values (`inline`) never have a caller.
+            // must not be committed. Transactions that relocate values (`inline`) never have a caller, so
+            // they are exempt.
             if !pending.inline && pending.done.is_closed() {
                 continue;
             }

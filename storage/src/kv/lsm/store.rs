@@ -1,4 +1,5 @@
-//! An LSM tree over the log. Applies log entries; [`super::read`] reads at versions.
+//! An LSM tree over the log. This module applies log entries to the tree; [`super::read`] reads from the
+//! tree.
 //!
 //! The sequence number of an item is its version times 16. Flush and compaction use the numbers between two
 //! versions, so that a reader sees the files from before or after a flush or compaction, never a mixture.
@@ -22,24 +23,24 @@ use super::write_batch::{WriteBatch, WriteOp};
 use crate::wal::{Entry, Log, OnFatal, Position};
 use crate::{Error, Result, durable_fs, limits};
 
-/// Sequence numbers per version, as a power of two.
+/// Base-2 logarithm of the number of sequence numbers per version.
 const SEQNO_GAP_BITS: u32 = 4;
-/// Level-0 runs above which commits wait for compaction.
+/// Commits wait for compaction while level 0 has more than this many runs.
 const TOP_LEVEL_RUNS: usize = 20;
-/// Attempts to open a tree whose files are being deleted.
+/// Maximum number of attempts to open a tree while some of its files are being deleted.
 const OPENINGS: usize = 4;
-/// Sealed memtables above which commits wait for the flush.
+/// Commits wait for the flush while more than this many memtables are sealed.
 const SEALED_MEMTABLES: usize = 3;
 
 /// An LSM tree with its log.
 pub(crate) struct LsmStore {
     pub(crate) tree: AnyTree,
     pub(crate) log: Arc<Log>,
-    /// Called when it is no longer known what is on disk.
+    /// Called after an error that leaves the state on disk unknown.
     pub(crate) on_fatal: OnFatal,
     memtable_octets: u64,
-    // Source of sequence numbers for flush and compaction; kept between the last version applied and the
-    // next.
+    // Source of sequence numbers for flush and compaction. Its value stays between the sequence numbers of
+    // the last applied version and the next version.
     counter: SequenceNumberCounter,
     applied: Mutex<AppliedPosition>,
     // Index and term of the last entry in the tree's files.
@@ -47,7 +48,7 @@ pub(crate) struct LsmStore {
     latest_version: AtomicU64,
     // Last entry that may be purged from the log once the tree's files hold it.
     purge_limit: AtomicU64,
-    // Number of running full scans. No log segment is deleted meanwhile.
+    // Number of running full scans. No log segment is deleted while a full scan runs.
     pub(super) full_scans: AtomicUsize,
     // Oldest readable version. The lock is held while a reader acquires its set of files; otherwise those
     // files could be freed too early.
@@ -59,15 +60,15 @@ pub(crate) struct LsmStore {
 pub(crate) struct AppliedPosition {
     /// Index of the last entry applied.
     pub(crate) index: u64,
-    /// Term of that entry.
+    /// Term of the last entry applied.
     pub(crate) term: u64,
-    /// Version of its last transaction.
+    /// Version of the last transaction applied.
     pub(crate) version: u64,
     /// Index of the last entry in a sealed memtable.
     pub(crate) sealed: u64,
-    /// Term of that entry.
+    /// Term of the last entry in a sealed memtable.
     pub(crate) sealed_term: u64,
-    /// Octets of the entries applied since.
+    /// Total octets of the entries applied since a memtable was last sealed.
     pub(crate) unsealed_octets: u64,
 }
 
@@ -79,7 +80,7 @@ pub(crate) struct EntryToApply<'e> {
     pub(crate) batch: &'e Bytes,
     /// Position of the batch in the log.
     pub(crate) position: Position,
-    /// An internal pair to write with it.
+    /// An internal key and value to write together with the entry.
     pub(crate) internal_pair: Option<(&'static [u8], Bytes)>,
 }
 
@@ -88,7 +89,7 @@ pub(crate) struct OpenedTree {
     pub(super) tree: AnyTree,
     /// Assigns sequence numbers to the tree's items and files.
     pub(super) counter: SequenceNumberCounter,
-    /// What the tree's files contain.
+    /// Position in the log up to which the tree's files contain all entries.
     pub(crate) applied: AppliedPosition,
 }
 
@@ -104,8 +105,8 @@ pub(super) fn snapshot_seqno(version: u64) -> u64 {
 
 impl LsmStore {
     /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
-    /// list, so the folder is synced first. Readers that remain from an earlier opening in this process may
-    /// be deleting such tables at the same time, so opening is retried if a file is missing.
+    /// list, so the folder is synced first. If this process had the tree open before, readers from that time
+    /// may still be deleting such tables at the same time, so opening is retried if a file is missing.
     pub(crate) fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
@@ -192,8 +193,8 @@ impl LsmStore {
         applied.version = last;
         applied.unsealed_octets += entry.batch.len() as u64;
         self.tree.insert(values::APPLIED, encode_applied(&applied), item_seqno(last));
-        // Separated values fill the log, not the memtable. The limit on log octets therefore also rotates the
-        // memtable, which limits how much a restart has to replay.
+        // Separated values fill the log, not the memtable. The memtable is therefore also rotated after a
+        // certain number of log octets, which limits how much a restart has to replay.
         let is_full =
             memtable >= self.memtable_octets || applied.unsealed_octets >= limits::MEMTABLE_LOG_OCTETS;
         if is_full {
@@ -228,7 +229,7 @@ impl LsmStore {
         *self.persisted.lock()
     }
 
-    /// Records that all memtables sealed at that position are in the tree's files.
+    /// Records that all memtables sealed up to the position `applied` are in the tree's files.
     pub(crate) fn set_persisted(&self, applied: AppliedPosition) {
         *self.persisted.lock() = (applied.sealed, applied.sealed_term);
     }
@@ -243,14 +244,14 @@ impl LsmStore {
         *self.oldest_version.read()
     }
 
-    /// Makes all versions before this one unreadable.
+    /// Makes all versions before `version` unreadable.
     pub(crate) fn raise_floor(&self, version: u64) {
         let mut floor = self.oldest_version.write();
         *floor = version.max(*floor);
     }
 
-    /// Resets the counter before a flush or compaction, so that its sequence number lies between the last
-    /// version applied and the next.
+    /// Resets `counter` before a flush or compaction, so that the flush or compaction gets a sequence number
+    /// between those of the last applied version and the next version.
     pub(crate) fn reset_seqno(&self) {
         let applied = self.applied.lock();
         self.counter.set(item_seqno(applied.version) + 1);
@@ -261,7 +262,7 @@ impl LsmStore {
         snapshot_seqno(self.oldest_version())
     }
 
-    /// Returns the maintenance task that is so far behind that commits must wait for it.
+    /// Returns the maintenance task, if any, that is so far behind that commits must wait for it.
     pub(crate) fn write_stall(&self) -> Option<Maintenance> {
         match () {
             () if self.tree.sealed_memtable_count() > SEALED_MEMTABLES => Some(Maintenance::Flush),
@@ -280,14 +281,14 @@ impl LsmStore {
         self.purge_limit.load(Ordering::Acquire)
     }
 
-    /// Returns whether a full scan is open, for which all log segments are kept.
+    /// Returns whether a full scan is open. All log segments are kept during a full scan.
     pub(super) fn has_full_scan(&self) -> bool {
         self.full_scans.load(Ordering::Acquire) > 0
     }
 
     /// Handles a failed flush or compaction, which will be retried. If only its last step failed, the file
-    /// `current` already names a new manifest that the tree in memory does not know and would overwrite. In
-    /// that case the process must abort, as after a failed sync.
+    /// `current` already names a new manifest that is unknown to the tree in memory, so the tree would
+    /// overwrite that manifest. In that case the process must abort, as after a failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join("current"));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
@@ -311,10 +312,11 @@ impl LsmStore {
         self.tree.tree_config().path.join("tables")
     }
 
-    /// Deletes the tables written by a failed compaction, which the library would leave until the tree is
-    /// opened again. `before` lists the files that existed when the compaction started.
+    /// Deletes the tables written by a failed compaction, which the `lsm_tree` crate would leave on disk
+    /// until the tree is opened again. `before` lists the files that existed when the compaction started.
     pub(crate) fn remove_orphan_tables(&self, before: &BTreeSet<u64>) -> Result<()> {
-        // Tables of a running flush are not in the manifest yet either.
+        // Wait for a running flush, because its tables are not in the manifest yet either and would look like
+        // orphans.
         let _lock = self.tree.get_flush_lock();
         let version = self.tree.current_version();
         let named: BTreeSet<u64> = version.iter_tables().map(|table| table.id()).collect();
@@ -385,7 +387,7 @@ fn decode_applied(octets: &[u8]) -> Result<AppliedPosition> {
     Ok(AppliedPosition { index, term, version, sealed: index, sealed_term: term, unsealed_octets: 0 })
 }
 
-/// Maps an error of the tree.
+/// Converts an error of the `lsm_tree` crate into an error of this package.
 pub(crate) fn tree_error(error: lsm_tree::Error) -> Error {
     match error {
         lsm_tree::Error::Io(error) => Error::device_error("tree", &error),

@@ -19,8 +19,8 @@ use crate::wal::Position;
 
 /// Longest interval between two scans of a log segment.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(3600);
-/// Time limit for scanning segments in one pass. It is needed because memtables are not flushed during a
-/// pass, and after a start all segments are due at once.
+/// Time limit for scanning segments in one pass. The limit is needed because memtables are not flushed during
+/// a pass, and after a start all segments are due at once.
 const PASS_TIME: Duration = Duration::from_millis(100);
 /// If less than this percentage of a segment is live, its values are relocated to the tree.
 const LIVE_PERCENT: u64 = 25;
@@ -41,12 +41,13 @@ pub(super) struct ValueGc<E> {
 struct SegmentScan {
     next: Instant,
     interval: Backoff,
-    // Version from which the segment has no live value.
+    // Version since which the segment has had no live value.
     dead_since: Option<u64>,
 }
 
 impl<E> ValueGc<E> {
-    /// Scans each segment first after `first_interval`, then at intervals that double.
+    /// Creates a collector that first scans each segment after `first_interval`, then at intervals that
+    /// double.
     pub(super) fn new(store: Arc<LsmStore>, inbox: Arc<CommitQueue<E>>, first_interval: Duration) -> Self {
         let scans = BTreeMap::new();
         Self { store, inbox, scans, first_interval, pass_time: PASS_TIME, pass_since: None }
@@ -93,8 +94,9 @@ impl<E> ValueGc<E> {
         Ok(true)
     }
 
-    /// Relocates values to the tree, in transactions with a read conflict, so that concurrent writes win.
-    /// Values that do not fit the commit queue now are relocated after the next scan.
+    /// Relocates values to the tree, in transactions that have a read conflict on each key, so that a
+    /// concurrent write is never overwritten. Values that do not fit the commit queue now are relocated after
+    /// the next scan.
     fn relocate_values(&self, segment: u64, live: &[(Bytes, u32)]) {
         let mut moved = 0;
         for (key, length) in live {
@@ -117,8 +119,8 @@ impl<E> ValueGc<E> {
     }
 }
 
-/// Returns the keys whose value is in the segment, with the value's length. Deletes index keys of values that
-/// are no longer there.
+/// Returns the keys whose value is in the segment, with the value's length. Deletes the pointer index keys of
+/// values that are no longer live.
 fn live_values(store: &LsmStore, segment: u64, visible: u64) -> Result<Vec<(Bytes, u32)>> {
     let begin = values::pointer_index_key(Position { segment, offset: 0 });
     let end = values::pointer_index_key(Position { segment: segment + 1, offset: 0 });

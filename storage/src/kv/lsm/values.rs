@@ -1,5 +1,5 @@
-//! Encoding of values in the tree: the value itself, or a pointer to it in the log. Also the engine's
-//! internal keys.
+//! Encoding of values in the tree: the value itself, or a pointer to it in the log. This module also defines
+//! the engine's internal keys.
 
 use bytes::Bytes;
 
@@ -74,7 +74,7 @@ pub(crate) fn pointer_index_key(position: Position) -> [u8; 18] {
     key
 }
 
-/// Returns the log position in such a key.
+/// Returns the log position that a key from [`pointer_index_key`] contains.
 pub(crate) fn pointer_position(key: &[u8]) -> Option<Position> {
     let (segment, offset) = key.get(2..18)?.split_at(8);
     let number = |octets: &[u8]| octets.try_into().ok().map(u64::from_be_bytes);

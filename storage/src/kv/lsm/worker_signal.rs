@@ -32,7 +32,8 @@ impl WorkerSignal {
         self.rung.notify_all();
     }
 
-    /// Waits for the signal that `take` selects, or for the next interval. Returns false once closing.
+    /// Waits for the signal that `take` selects, or for the next interval. Returns false once the threads
+    /// have been asked to stop.
     pub(super) fn wait(&self, take: impl Fn(&mut SignalState) -> &mut bool) -> bool {
         let mut rung = self.state.lock();
         if !*take(&mut rung) && !rung.is_closing {

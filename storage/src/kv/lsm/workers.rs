@@ -25,17 +25,17 @@ pub(crate) struct TreeWorkers {
 /// Settings of the background threads.
 #[derive(Clone, Copy)]
 pub(crate) struct WorkerConfig {
-    /// How long a version can be read.
+    /// How long a version stays readable.
     pub(crate) life: Duration,
-    /// Interval before the first scan of a log segment that is kept only for separated values. It doubles
-    /// with each scan.
+    /// Interval before the first scan of a log segment that is kept only for separated values. The interval
+    /// doubles with each scan.
     pub(crate) value_scan_interval: Duration,
     /// Whether all log entries count as committed, so that they are replayed before the threads start.
     pub(crate) replays: bool,
 }
 
 impl TreeWorkers {
-    /// Starts the threads. The store must not have applied more than its files hold.
+    /// Starts the threads. The tree's files must contain every entry that the store has applied so far.
     pub(crate) fn start<E: Send + 'static>(
         store: Arc<LsmStore>,
         inbox: Arc<CommitQueue<E>>,
@@ -63,7 +63,7 @@ impl TreeWorkers {
         Ok(Self { store, bell, threads: Mutex::new(threads) })
     }
 
-    /// Stops the threads. Blocks.
+    /// Stops the threads, and blocks until they have ended.
     pub(crate) fn stop(&self) {
         self.bell.close();
         self.threads.lock().drain(..).for_each(join);

@@ -16,7 +16,7 @@ use crate::{Error, Result};
 
 const FORMAT: u8 = 1;
 
-/// A write as a batch contains it.
+/// A single write in a write batch.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum WriteOp {
     /// Sets a key to a value. The number is the value's offset in the batch.
@@ -56,7 +56,8 @@ pub(crate) struct WriteBatchBuilder {
 }
 
 impl WriteBatchBuilder {
-    /// Starts a batch whose first transaction gets this version. The reader of the entry strips `prefix`.
+    /// Starts a batch whose first transaction gets the given version. The entry begins with `prefix`, which
+    /// must be removed before the batch is decoded.
     pub(crate) fn new(prefix: &[u8], Version(first): Version) -> Self {
         let mut out = BytesMut::with_capacity(16 * 1024);
         out.put_slice(prefix);

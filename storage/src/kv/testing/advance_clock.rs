@@ -7,8 +7,8 @@ use crate::kv::Database;
 use crate::kv::clock::write;
 
 impl Database {
-    /// Sets the store clock ahead, as if a server had run for that time. Other processes notice it at their
-    /// next sync.
+    /// Sets the store clock ahead, as if a server had run for the duration `by`. Other processes notice the
+    /// change when they next synchronize their store clock.
     pub async fn advance_clock(&self, by: Duration) -> Result<()> {
         let clock = self.clock().await?;
         let run = self.run_idempotent(async |tx| {

@@ -27,7 +27,7 @@ struct FaultPlan {
     unknown_percent: u32,
     // Percentage of the `CommitUnknown` commits that are not carried out.
     lost_percent: u32,
-    // Scripted outcomes of the next commits. Later ones are random.
+    // Scripted outcomes of the next commits. Once the script is used up, outcomes are random.
     next: VecDeque<CommitFault>,
     // Number of transactions that fail to begin after each scripted commit. `failing` counts the failures
     // that remain in the current outage.
@@ -51,7 +51,7 @@ impl FaultyEngine {
         Arc::new(Self { engine: MemoryEngine::new(), whims: Mutex::new(whims) })
     }
 
-    /// From now on each call yields up to this many times.
+    /// From now on each call yields up to `turns` times.
     pub(crate) fn set_max_yields(&self, turns: u32) {
         self.whims.lock().turns = turns;
     }

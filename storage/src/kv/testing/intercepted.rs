@@ -54,7 +54,7 @@ impl InterceptedEngine {
         })
     }
 
-    /// Returns how many watches were ever set.
+    /// Returns the total number of watches that have been set.
     pub fn watches_set(&self) -> usize {
         self.watches.load(Ordering::Relaxed)
     }
@@ -67,7 +67,8 @@ impl InterceptedEngine {
         Self::new(engine, move |call| Box::pin(std::future::ready(judge(call))))
     }
 
-    /// Takes the current state as this node's local replica, which does not change afterwards.
+    /// Copies the current state and uses the copy as this node's local replica. The copy does not change
+    /// afterwards.
     pub async fn freeze_replica(&self) -> Result<()> {
         let (all, now) = (KeyRange::new("\0", vec![subspace::ENGINE]), self.engine.read_version().await?);
         let limit = ChunkLimit { pairs: usize::MAX, octets: usize::MAX, reverse: false };

@@ -35,7 +35,7 @@ const RECORDS: u8 = 1;
 /// `g acct mailbox 0`: header of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct CheckpointHeader {
-    /// No block is older than the commit with this MODSEQ; some may be newer.
+    /// Every block includes at least the commit with this MODSEQ. Some blocks may include later commits too.
     pub(in crate::mailstore) modseq: ModSeq,
 }
 
@@ -49,7 +49,7 @@ pub(in crate::mailstore) fn block_uids(part: u32) -> RangeInclusive<u32> {
     first.max(1)..=first.saturating_add(CHECKPOINT_PART_UIDS - 1)
 }
 
-/// Returns number and value of each block that has messages, ascending.
+/// Returns the number and the encoded value of each block that has messages, in ascending order.
 pub(in crate::mailstore) fn encode_blocks(snapshot: &Snapshot) -> impl Iterator<Item = (u32, Bytes)> {
     let mut messages = snapshot.messages().peekable();
     std::iter::from_fn(move || {

@@ -1,5 +1,5 @@
 //! Rewrites checkpoints in the background: takes one snapshot, writes the blocks that differ from the stored
-//! ones, and the header last.
+//! blocks, and writes the header last.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ impl MailStore {
         };
         match renewed {
             Ok(()) => {}
-            // The mailbox was deleted meanwhile. Its purge removes the checkpoint too.
+            // The mailbox was deleted meanwhile. Purging the mailbox removes the checkpoint too.
             Err(Error::NotFound(_)) => {}
             Err(Error::Exists(_)) => return Ok(false),
             Err(error) => return Err(error),
@@ -64,11 +64,11 @@ impl MailStore {
             if stored.remove(&part).as_ref() != Some(&value) {
                 writes.push((keys::outline_part(mailbox, part), Some(value)));
             }
-            // Yields, because a mailbox with millions of messages would block its thread.
+            // Yield, because processing a mailbox with millions of messages would otherwise block the thread.
             tokio::task::coop::consume_budget().await;
         }
         // Blocks are written in ascending order, so that at any time only the newest messages can be missing.
-        // Replaying the change log adds those.
+        // Replaying the change log adds the missing messages.
         writes.extend(stored.into_keys().map(|part| (keys::outline_part(mailbox, part), None)));
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
         let (writer, mark) =
@@ -79,8 +79,8 @@ impl MailStore {
             let head = steps.peek().is_none().then_some(&head);
             let write = async |tx: &mut Transaction| {
                 check_still_current(tx, mailbox, known.as_ref()).await?;
-                // With two concurrent writers, the checkpoint could contain blocks of both but the header of
-                // only one.
+                // Fail if another writer has taken over. Otherwise the checkpoint could contain blocks from
+                // two writers but the header of only one.
                 match tx.get(&writer).await? {
                     found if !is_first && found.as_ref() != Some(&mark) => return Err(taken()),
                     _ if head.is_some() => tx.clear(writer.clone()),

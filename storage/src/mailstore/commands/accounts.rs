@@ -17,7 +17,7 @@ use crate::{Error, Result};
 
 impl MailStore {
     /// Creates INBOX and the standard mailboxes of a new account, all subscribed, in the caller's
-    /// transaction. The id must never have been used before.
+    /// transaction. The account id must never have been used before.
     pub fn init_account_in(&self, tx: &mut Transaction, account: AccountId, domain: DomainId) {
         let mut record = MailAccountRecord { domain, next_mailbox: 1, last_uid_validity: 0, deleted: false };
         let standard = SpecialUse::STANDARD.into_iter().map(|(name, special)| (name, Some(special)));
@@ -34,8 +34,8 @@ impl MailStore {
         self.add_accounts(&[(account, domain)]).await
     }
 
-    /// Like [`MailStore::init_account`] for several accounts, all or none. Each adds about 2 KB to the
-    /// transaction, so a few hundred fit.
+    /// Like [`MailStore::init_account`], but for several accounts: either all are created or none is. Each
+    /// account adds about 2 KB to the transaction, so a few hundred accounts fit.
     pub async fn add_accounts(&self, accounts: &[(AccountId, DomainId)]) -> Result<()> {
         let add = async |tx: &mut Transaction| {
             for (account, domain) in accounts {
@@ -49,8 +49,8 @@ impl MailStore {
         self.inner.db.run_once(OperationId::random(), add).await
     }
 
-    /// Makes all mail of the account inaccessible at once. A deferred task then deletes it. `NotFound` if the
-    /// account does not exist.
+    /// Makes all mail of the account inaccessible at once. A deferred task then deletes the mail. `NotFound`
+    /// if the account does not exist.
     pub async fn delete_account(&self, account: AccountId) -> Result<()> {
         let delete = async |tx: &mut Transaction| {
             let mut record = read_account(tx, account).await?;

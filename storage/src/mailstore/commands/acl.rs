@@ -14,7 +14,7 @@ use crate::mailstore::{MailStore, MailboxName};
 use crate::types::{AccountId, MailboxId, MailboxKey};
 use crate::{Error, Result};
 
-/// An access control list with the name of its mailbox; without a name it is that of the whole account.
+/// An access control list with the name of its mailbox. A list without a name applies to the whole account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailboxAcl {
     /// Name of the mailbox.
@@ -24,8 +24,8 @@ pub struct MailboxAcl {
 }
 
 impl MailStore {
-    /// Returns the user's rights on the mailbox with that name. The owner has all of them. If the mailbox does not exist,
-    /// these are the rights that it would inherit.
+    /// Returns the user's rights on the mailbox with that name. The owner has all rights. If the mailbox does
+    /// not exist, returns the rights that it would inherit.
     pub async fn rights(&self, user: AccountId, account: AccountId, name: &MailboxName) -> Result<Rights> {
         if user == account {
             return Ok(Rights::ALL);
@@ -35,7 +35,8 @@ impl MailStore {
         Ok(effective_acl(&mut tx, account, name).await?.acl.rights_of(user.account, user.is_in_domain))
     }
 
-    /// Returns the user's rights on a mailbox, whatever its name is now; no rights if it was deleted.
+    /// Returns the user's rights on a mailbox, whatever its name is now. Returns no rights if the mailbox was
+    /// deleted.
     pub async fn rights_on(&self, user: AccountId, mailbox: MailboxKey) -> Result<Rights> {
         let record = self.inner.db.begin().get_snapshot(&keys::mailbox(mailbox)).await?;
         let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
@@ -56,8 +57,8 @@ impl MailStore {
         self.inner.db.begin().watch(&keys::acl_revision(account)).await
     }
 
-    /// Returns the access control list that applies to the named mailbox, or without a name the list of the
-    /// whole account. `NotFound` if the mailbox does not exist.
+    /// Returns the access control list that applies to the named mailbox. If `name` is `None`, returns the
+    /// list of the whole account. `NotFound` if the mailbox does not exist.
     pub async fn acl(&self, account: AccountId, name: Option<&MailboxName>) -> Result<Acl> {
         let mut tx = self.inner.db.begin();
         match name {
@@ -73,7 +74,7 @@ impl MailStore {
     }
 
     /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
-    /// copy of the list that it inherits. `NotFound`, `TooLarge`.
+    /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`.
     pub async fn change_acl(
         &self,
         account: AccountId,
@@ -91,8 +92,8 @@ impl MailStore {
         self.inner.db.run_idempotent(change).await
     }
 
-    /// Changes an entry in the list of the whole account and in those of all its mailboxes. Can be repeated after an
-    /// error. `NotFound`, `TooLarge`.
+    /// Changes an entry in the list of the whole account and in the lists of all its mailboxes. May fail with
+    /// `NotFound` or `TooLarge`. The call can be repeated after an error.
     pub async fn change_all_acls(
         &self,
         account: AccountId,
@@ -120,7 +121,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns all access control lists of the account, that of the whole account first. `NotFound`.
+    /// Returns all access control lists of the account, starting with the list of the whole account. May fail
+    /// with `NotFound`.
     pub async fn acls(&self, account: AccountId) -> Result<Vec<MailboxAcl>> {
         let mut tx = self.inner.db.begin();
         read_account(&mut tx, account).await?;
@@ -138,8 +140,8 @@ impl MailStore {
         Ok(lists)
     }
 
-    /// Removes the entries of deleted accounts from all access control lists of the account, and writes the index of its
-    /// lists anew. Returns how many entries were removed. Can be repeated after an error.
+    /// Removes the entries of deleted accounts from all access control lists of the account, and rebuilds the
+    /// index of those lists. Returns how many entries were removed. Can be repeated after an error.
     pub async fn repair_acls(&self, account: AccountId, deleted: &HashSet<AccountId>) -> Result<usize> {
         let mut removed = 0;
         for mailbox in self.acl_mailboxes(account).await? {
@@ -149,7 +151,7 @@ impl MailStore {
                 let Some(mut acl) = own_acl(tx, mailbox).await? else { return Ok(0) };
                 let before = acl.entries().len();
                 deleted.iter().for_each(|grantee| acl.forget(*grantee));
-                // Removing the list first makes the second call write all of its index entries again.
+                // Removing the list first makes the second call write all of the list's index entries again.
                 write_acl(tx, domain, mailbox, None).await?;
                 write_acl(tx, domain, mailbox, Some(&acl)).await?;
                 Ok(before - acl.entries().len())

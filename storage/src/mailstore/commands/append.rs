@@ -1,4 +1,4 @@
-//! APPEND: stores several messages, all or none. They become visible at once.
+//! APPEND: stores several messages, all or none. The messages all become visible at the same moment.
 
 use crate::Result;
 use crate::bodies::Owner;
@@ -53,7 +53,7 @@ impl MailStore {
         .await
     }
 
-    // Stores messages that do not fit into one transaction by a bulk insert.
+    // Uses a bulk insert to store messages that do not fit into one transaction.
     async fn append_block(
         &self,
         mailbox: MailboxKey,

@@ -1,4 +1,5 @@
-//! Lists what has changed in a mailbox, in the order of the commits: for clients that synchronize in steps.
+//! Lists what has changed in a mailbox, in the order of the commits. Used for clients that synchronize
+//! incrementally.
 
 use crate::Result;
 use crate::limits::CHANGE_LOG_COMMITS;
@@ -16,13 +17,14 @@ pub struct ChangedRange {
     pub first: u32,
     /// Last UID of the range.
     pub last: u32,
-    /// Whether the messages were expunged. Otherwise they are new or have other flags.
+    /// Whether the messages were expunged. Otherwise they are new or their flags changed.
     pub is_expunged: bool,
 }
 
 impl MailStore {
-    /// Returns what has changed after `since`, by MODSEQ and then by UID. `None` if the change log does not
-    /// reach back that far, or if data was lost after `since`. `NotFound` if the mailbox does not exist.
+    /// Returns what has changed after `since`, sorted by MODSEQ and then by UID. `None` if the change log
+    /// does not reach back that far, or if data was lost after `since`. `NotFound` if the mailbox does not
+    /// exist.
     pub async fn changes(
         &self,
         account: AccountId,

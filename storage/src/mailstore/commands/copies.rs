@@ -6,8 +6,9 @@ use crate::mailstore::MailStore;
 use crate::types::{AccountId, BodyId, MailboxId, Uid};
 
 impl MailStore {
-    /// Returns mailbox and UID of each message with this body, at most [`COPIES_LISTED`]. Some may be in a deleted
-    /// mailbox, or not published yet: compare them with the mailbox's snapshot.
+    /// Returns mailbox and UID of each message with this body, at most [`COPIES_LISTED`]. Some of the
+    /// messages may be in a deleted mailbox or not published yet, so the caller must compare them with the
+    /// mailbox's snapshot.
     pub async fn copies(&self, account: AccountId, body: BodyId) -> Result<Vec<(MailboxId, Uid)>> {
         let mut tx = self.inner.db.begin();
         let found = self.inner.bodies.messages_with(&mut tx, (body, account), COPIES_LISTED).await?;

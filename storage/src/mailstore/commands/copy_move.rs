@@ -1,5 +1,6 @@
 //! COPY and MOVE. Copies become visible all at once (RFC 9051 §6.4.7): in one transaction, or by a bulk
-//! insert if that would be too large. A move is atomic for each message (RFC 6851 §3.3) and runs in batches.
+//! insert if the transaction would be too large. A move is atomic for each message (RFC 6851 §3.3) and runs
+//! in batches.
 
 use bytes::Bytes;
 
@@ -38,16 +39,17 @@ pub struct CopyUid {
 /// Where COPY and MOVE put messages.
 #[derive(Debug, Clone, Copy)]
 pub struct CopyTarget {
-    /// The mailbox, which may belong to another account.
+    /// The target mailbox, which may belong to another account.
     pub mailbox: MailboxKey,
     /// Flags that the copies keep.
     pub flags: FlagMask,
-    /// Quota of the target's account. A move within an account needs none.
+    /// Quota of the target's account. A move within an account is not checked against the quota.
     pub limits: Quota,
 }
 
 impl MailStore {
-    /// Copies the messages in `uids` that exist, all at once. `NotFound`, `OverQuota`, `TooLarge` (keywords).
+    /// Copies the messages in `uids` that exist, all at once. May fail with `NotFound`, `OverQuota` or
+    /// `TooLarge` (too many keywords).
     pub async fn copy(
         &self,
         account: AccountId,
@@ -173,8 +175,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Moves the messages in `uids` that exist. At any moment each is in exactly one of the two mailboxes.
-    /// `NotFound`, `TooLarge` (keywords).
+    /// Moves the messages in `uids` that exist. At any moment each message is in exactly one of the two
+    /// mailboxes. May fail with `NotFound` or `TooLarge` (too many keywords).
     pub async fn move_messages(
         &self,
         account: AccountId,
@@ -247,7 +249,7 @@ impl MailStore {
     ) -> Result<((CopyUid, Option<MessageCursor<'a>>), CommitDeltas)> {
         let domain = self.domain(tx, to.mailbox.account).await?;
         let mut source = MailboxEdit::begin(tx, pick.mailbox).await?;
-        // A MOVE within one mailbox needs only one edit.
+        // A MOVE within one mailbox needs only one `MailboxEdit`.
         let mut target =
             if pick.mailbox == to.mailbox { None } else { Some(MailboxEdit::begin(tx, to.mailbox).await?) };
         if target.as_ref().unwrap_or(&source).counters.uid_validity != uid_validity {

@@ -1,4 +1,4 @@
-//! COPY and MOVE to accounts of another domain. Bodies are sealed anew, because each domain has its own key.
+//! COPY and MOVE to accounts of another domain. Bodies are re-encrypted, because each domain has its own key.
 
 use futures::StreamExt as _;
 
@@ -18,7 +18,7 @@ use crate::mailstore::{MailStore, NewMessage};
 use crate::types::{BodyId, DomainId, MailboxKey, Timestamp, Uid};
 use crate::{Error, Result};
 
-/// A message with a new body.
+/// A message with its body re-encrypted for the target's domain.
 struct Resealed {
     uid: Uid,
     old_body: BodyId,
@@ -111,7 +111,8 @@ impl MailStore {
         Ok((moved, deltas.into_iter().flatten().collect()))
     }
 
-    /// Reads a few messages and seals their bodies for the target's domain. Returns the position after them.
+    /// Reads a few messages and re-encrypts their bodies for the target's domain. Returns the position after
+    /// the last message read.
     async fn reseal_batch<'a>(
         &self,
         pick: MessageCursor<'a>,

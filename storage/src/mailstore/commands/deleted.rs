@@ -1,5 +1,5 @@
-//! Lists the expunged messages that are still retained, and restores them. Those that were only moved within the account,
-//! or restored before, are left out.
+//! Lists the expunged messages that are still retained, and restores them. Messages that were only moved
+//! within the account, or that have already been restored, are left out.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +27,15 @@ use crate::{Error, Result};
 pub struct DeletedMail {
     /// Id of the mailbox.
     pub mailbox: MailboxId,
-    /// Its name; the last one if it was deleted.
+    /// Its name. For a deleted mailbox, the name that it had last.
     pub name: MailboxName,
     /// Its UIDVALIDITY.
     pub uid_validity: u32,
     /// Whether the mailbox itself was deleted.
     pub is_deleted: bool,
-    /// Messages that can be restored.
+    /// Number of messages that can be restored.
     pub messages: u64,
-    /// When the last of them was deleted, by the store clock.
+    /// Time of the most recent deletion among the messages that can be restored, by the store clock.
     pub last: Timestamp,
 }
 
@@ -44,7 +44,7 @@ pub struct DeletedMail {
 pub struct DeletedMessage {
     /// When it was deleted, by the store clock.
     pub at: Timestamp,
-    /// Its metadata at the time of deletion. Pass it to [`MailStore::read`] to open the message.
+    /// Its metadata at the time of deletion. Pass this value to [`MailStore::read`] to open the message.
     pub record: MessageMetadata,
 }
 
@@ -72,7 +72,7 @@ impl MailStore {
         for (mailbox, (messages, last)) in counts {
             let MailboxRecord { name, uid_validity, deleted, .. } =
                 match self.retained_mailbox(MailboxKey { account, mailbox }).await {
-                    // Purged meanwhile.
+                    // The mailbox was purged meanwhile.
                     Err(Error::NotFound(_)) => continue,
                     record => record?,
                 };
@@ -89,8 +89,8 @@ impl MailStore {
         Ok(found)
     }
 
-    /// Streams the messages of a mailbox that can be restored, in the order of their UIDs, starting after the
-    /// UID `after`.
+    /// Streams the restorable messages of a mailbox, in the order of their UIDs, starting after the UID
+    /// `after`.
     pub fn deleted_messages(
         &self,
         mailbox: MailboxKey,
@@ -135,7 +135,8 @@ impl MailStore {
 
     /// Adds deleted messages to a mailbox of the same account, with new UIDs. They keep their dates and all
     /// flags except `\Deleted`. Each message is restored only once, so the call can be repeated after an
-    /// error. Returns the number of restored messages. `NotFound` (target), `OverQuota`.
+    /// error. Returns the number of restored messages. May fail with `NotFound` (no target mailbox) or
+    /// `OverQuota`.
     pub async fn restore(&self, from: MailboxKey, uids: &[Uid], to: MailboxId, limits: Quota) -> Result<u64> {
         let to = MailboxKey { account: from.account, mailbox: to };
         let mut left = uids.to_vec();
@@ -190,7 +191,7 @@ impl MailStore {
         Ok(((count, last), edit.finish(tx, domain).into_iter().collect()))
     }
 
-    /// Reads the record of a mailbox, also of a deleted one.
+    /// Reads the record of a mailbox, even if the mailbox was deleted.
     async fn retained_mailbox(&self, mailbox: MailboxKey) -> Result<MailboxRecord> {
         let value = self.inner.db.begin().get_snapshot(&keys::mailbox(mailbox)).await?;
         MailboxRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)

@@ -1,5 +1,5 @@
-//! Delivers messages. Deliveries to the same mailbox that arrive during a commit share the next transaction;
-//! none waits for others to arrive.
+//! Delivers messages. Deliveries to the same mailbox that arrive during a commit share the next transaction.
+//! A delivery is never delayed in order to fill a batch.
 
 use tokio::sync::oneshot;
 
@@ -19,8 +19,8 @@ use crate::mailstore::{
 use crate::types::{AccountId, MailboxId, MailboxKey, Timestamp, Uid};
 use crate::{Error, Result};
 
-// The task that commits the batches of one queue. Removes the queue if the task ends early, so that no
-// delivery waits for it in vain.
+// The task that commits the batches of one queue. If the task ends early, dropping this value removes the
+// queue, so that no delivery waits forever.
 struct DeliveryWorker {
     store: MailStore,
     key: LaneKey,
@@ -40,7 +40,7 @@ impl DeliveryWorker {
         loop {
             let batch = self.store.inner.lanes.next_batch(&self.key);
             if batch.is_empty() {
-                // `next_batch` has removed the queue. A new one with the same key may exist already.
+                // `next_batch` has removed the queue. A new queue with the same key may exist already.
                 self.emptied = true;
                 return;
             }
@@ -48,7 +48,7 @@ impl DeliveryWorker {
                 batch.into_iter().map(|waiting| (waiting.delivery, waiting.answer)).unzip();
             let results = self.store.deliver_all(self.key, &deliveries).await;
             for (answer, result) in answers.into_iter().zip(results) {
-                // A caller that was cancelled can get the result by its operation id.
+                // A caller that was cancelled can get the result by retrying with the same operation id.
                 let _ = answer.send(result);
             }
         }
@@ -56,8 +56,9 @@ impl DeliveryWorker {
 }
 
 impl MailStore {
-    /// Stores one message. On return, body, record and counters are durable, so that the server may reply
-    /// `250`. `NotFound` (account, mailbox), `OverQuota`, `TooLarge` (local header or summary).
+    /// Stores one message. When this returns, the body, the record and the counters are durable, so the
+    /// server may reply `250`. May fail with `NotFound` (account or mailbox), `OverQuota` or `TooLarge`
+    /// (local header or summary).
     pub async fn deliver(&self, delivery: Delivery) -> Result<Delivered> {
         delivery.message.check()?;
         let (answer, result) = oneshot::channel();
@@ -75,7 +76,7 @@ impl MailStore {
                 vec![Err(error); deliveries.len()]
             }
             Err(_) => {
-                // A single delivery may have caused the error: retry each one alone.
+                // A single delivery may have caused the error, so retry each delivery separately.
                 let mut results = Vec::with_capacity(deliveries.len());
                 for delivery in deliveries {
                     let alone = self.deliver_together(key, std::slice::from_ref(delivery)).await;
@@ -86,8 +87,8 @@ impl MailStore {
         }
     }
 
-    // Delivers all in one transaction. The outer error is that of the transaction, the inner ones are those
-    // of single deliveries.
+    // Stores all deliveries in one transaction. The outer `Result` reports a failure of the transaction; each
+    // inner `Result` is the outcome of one delivery.
     async fn deliver_together(
         &self,
         (account, target): LaneKey,
@@ -107,8 +108,8 @@ impl MailStore {
                 Ok(Some(results)) => return Ok(results),
                 // INBOX was renamed since it was looked up: look it up again.
                 Ok(None) => self.inner.inboxes.invalidate(&account),
-                // The mailbox was deleted since: find or create another. `resolve` fails if the account is
-                // gone.
+                // The mailbox was deleted after it was looked up, so find or create another mailbox.
+                // `resolve` fails if the account is gone.
                 Err(Error::NotFound(_)) if matches!(target, MailboxTarget::SpecialUse(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -240,7 +241,7 @@ async fn inbox_in(tx: &mut Transaction, account: AccountId) -> Result<MailboxId>
     found.ok_or_else(|| Error::NotFound("mailbox".into()))
 }
 
-/// Whether no single delivery of the batch can have caused the error.
+/// Whether the error concerns the whole batch, and cannot have been caused by a single delivery.
 fn is_batch_error(error: &Error) -> bool {
     matches!(error, Error::Closed | Error::Overloaded(_) | Error::Unavailable(_) | Error::CommitUnknown)
 }

@@ -18,9 +18,9 @@ use crate::types::{AccountId, MailboxId, MailboxKey, SystemFlag, Timestamp, Uid,
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
 enum Doomed {
-    /// Those with `\Deleted`.
+    /// Messages with `\Deleted`.
     Marked,
-    /// Those that were added to the mailbox before this time.
+    /// Messages that were added to the mailbox before this time.
     SavedBefore(Timestamp),
 }
 
@@ -58,8 +58,8 @@ impl MailStore {
         }
         let (all, last) = (UidSet::all(), counters.uid_next - 1);
         let wanted = uids.unwrap_or(&all);
-        // If the mailbox is open, its view lists the messages with `\Deleted`, so that the others need not be
-        // read.
+        // If the mailbox is open, its view lists the messages with `\Deleted`, so that the other messages
+        // need not be read.
         let known = match self.inner.views.find(mailbox) {
             Some(view) => Some(marked(&*view.refresh().await?, wanted)),
             None => None,

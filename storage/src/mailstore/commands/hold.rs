@@ -17,14 +17,14 @@ impl MailStore {
     }
 
     /// Keeps all expunged messages of an account from now on. If the account already has a hold, only its
-    /// reason changes. `NotFound`, `Invalid`.
+    /// reason changes. May fail with `NotFound` or `Invalid`.
     pub async fn begin_hold(&self, account: AccountId, reason: &str) -> Result<LegalHold> {
         if reason.len() > HOLD_REASON_OCTETS || reason.chars().any(char::is_control) {
             let text = format!("a reason has at most {HOLD_REASON_OCTETS} octets and no control characters");
             return Err(Error::Invalid(text.into()));
         }
         let begin = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
-            // An older node would go on purging.
+            // A node that runs an older release would ignore the hold and continue to purge.
             if !tx.may_write(DataFormat::LEGAL_HOLD) {
                 return Err(Error::Invalid("a legal hold needs all nodes to run this release".into()));
             }

@@ -1,5 +1,5 @@
-//! Imports messages of other mail servers. Each one is stored once, however often it is sent: the transaction
-//! that stores it also records its id.
+//! Imports messages from other mail servers. Each message is stored only once, however often it is sent,
+//! because the transaction that stores it also records its id.
 
 use crate::kv::Transaction;
 use crate::kv::key::subspace;
@@ -35,8 +35,8 @@ impl MailStore {
     }
 
     /// Stores the messages that were not imported before, in order, in as many transactions as they need.
-    /// Returns a result for each; an invalid one does not affect the others. If the whole call fails, it can
-    /// be repeated. `NotFound`, `OverQuota`.
+    /// Returns a result for each message; an invalid message does not affect the others. The whole call may
+    /// fail with `NotFound` or `OverQuota`, and can be repeated after any error.
     pub async fn import(
         &self,
         account: AccountId,

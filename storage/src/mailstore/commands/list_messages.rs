@@ -16,8 +16,8 @@ use crate::types::{AccountId, Flags, MailboxId, MailboxKey, Uid};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Returns the metadata of a message, also of an expunged one that is retained. `NotFound` if there is
-    /// none.
+    /// Returns the metadata of a message, even if it is expunged, as long as it is retained. `NotFound` if
+    /// there is none.
     pub async fn record(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<MessageMetadata> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
@@ -78,8 +78,8 @@ impl MailStore {
         Ok((records, next))
     }
 
-    /// Streams the summaries of a range of UIDs, ascending; empty if a message has none. Includes expunged
-    /// messages that are retained.
+    /// Streams the summaries of a range of UIDs, in ascending order. A message without a summary yields an
+    /// empty value. Includes expunged messages that are retained.
     pub fn summaries(
         &self,
         account: AccountId,
@@ -123,8 +123,8 @@ impl MailStore {
         paged_stream(uids, step)
     }
 
-    /// Returns the summary of a message, also of an expunged one that is retained. `None` if it must be
-    /// derived from the body.
+    /// Returns the summary of a message, even if it is expunged, as long as it is retained. `None` if the
+    /// summary must be derived from the body.
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };
         let value = self.inner.db.begin().get_snapshot(&keys::summary(mailbox, uid.get())).await?;

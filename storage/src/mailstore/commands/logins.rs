@@ -14,7 +14,8 @@ use crate::mailstore::records::mailbox::read_account;
 use crate::types::{AccountId, Credential, Timestamp};
 use crate::{Error, Result};
 
-/// The last login with one protocol, address and credential. Stored inside a record: its fields never change.
+/// The latest login for one combination of protocol, address and credential. This struct is stored inside a
+/// record, so fields must not be added, removed or reordered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecentLogin {
     /// Name of the protocol, in lower case.
@@ -37,8 +38,8 @@ impl Record for LoginsRecord {
 }
 
 impl RecentLogin {
-    /// Returns the newest login of each protocol, address and credential, newest first: at most [`RECENT_LOGINS`], and
-    /// none older than [`RECENT_LOGIN_RETENTION`].
+    /// Returns the newest login for each combination of protocol, address and credential, newest first: at
+    /// most [`RECENT_LOGINS`], and none older than [`RECENT_LOGIN_RETENTION`].
     pub fn newest(mut all: Vec<Self>, now: Timestamp) -> Vec<Self> {
         all.sort_by_key(|login| Reverse(login.at));
         let mut kept: Vec<Self> = Vec::new();
@@ -75,7 +76,8 @@ impl MailStore {
         self.inner.db.run_idempotent(add).await
     }
 
-    /// Returns the stored logins of an account, newest first. Old ones stay until the next one is added.
+    /// Returns the stored logins of an account, newest first. Expired logins stay in the list until the next
+    /// login is added.
     pub async fn logins(&self, account: AccountId) -> Result<Vec<RecentLogin>> {
         read_logins(&mut self.inner.db.begin(), account).await
     }

@@ -1,5 +1,5 @@
-//! Creates, renames, deletes and lists mailboxes. Names and special uses have keys of their own, apart from
-//! the counters, so that LIST and deliveries never conflict.
+//! Creates, renames, deletes and lists mailboxes. Names and special uses have keys of their own, separate
+//! from the counters, so that LIST and deliveries never conflict.
 
 use std::collections::HashSet;
 
@@ -45,8 +45,8 @@ fn exists() -> Error {
     Error::Exists("mailbox".into())
 }
 
-/// Rejects names under which the account's user sees the mailboxes of other accounts, because an own mailbox
-/// with such a name would be hidden.
+/// Rejects names under which the account's user sees the mailboxes of other accounts, because a mailbox of
+/// the account itself would be hidden under such a name.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
         true => Err(Error::Invalid("the name is that of another account's mailbox".into())),
@@ -84,8 +84,8 @@ impl MailStore {
         Ok(record.listed(key.mailbox, subscribed))
     }
 
-    /// Creates a mailbox and its missing superiors (RFC 9051 §6.3.4). `Exists`, `NotFound` (account),
-    /// `TooLarge` (too many mailboxes).
+    /// Creates a mailbox and its missing superiors (RFC 9051 §6.3.4). May fail with `Exists`, `NotFound`
+    /// (account) or `TooLarge` (too many mailboxes).
     pub async fn create_mailbox(
         &self,
         account: AccountId,
@@ -111,8 +111,9 @@ impl MailStore {
     }
 
     /// Renames a mailbox and its inferiors, and creates missing superiors of the new name. Renaming INBOX
-    /// moves its messages to a new mailbox of that name and leaves INBOX empty (RFC 9051 §6.3.6). Subscriptions
-    /// move with their mailboxes. `NotFound`, `Exists`, `Invalid` (below itself, or a limit exceeded).
+    /// moves its messages to a new mailbox with the new name and leaves INBOX empty (RFC 9051 §6.3.6).
+    /// Subscriptions move with their mailboxes. May fail with `NotFound`, `Exists` or `Invalid` (the new name
+    /// is below the old name, or exceeds a limit).
     pub async fn rename_mailbox(
         &self,
         account: AccountId,
@@ -157,7 +158,7 @@ impl MailStore {
             }
             let moved = MailboxKey { account, mailbox: renamed.id };
             keep_rights_in_rename(tx, record.domain, moved, (from, to)).await?;
-            // Clear all old names first, because a new name may equal the old one of another mailbox.
+            // Clear all old names first, because a new name may equal the old name of another mailbox.
             moving.iter().for_each(|(_, mailbox)| tx.clear(keys::name(account, &mailbox.name)));
             create_superiors(tx, account, &mut record, to).await?;
             for (id, mut mailbox) in moving {
@@ -217,7 +218,8 @@ impl MailStore {
     }
 
     /// Deletes a mailbox, but not its inferiors. Its messages disappear at once, no longer count in the
-    /// quota, and are retained for restore like expunged ones. `NotFound`, `Invalid` (INBOX).
+    /// quota, and are retained for restore like expunged ones. May fail with `NotFound`, or with `Invalid`
+    /// for INBOX.
     pub async fn delete_mailbox(&self, account: AccountId, name: &MailboxName) -> Result<()> {
         self.delete_mailbox_if(account, name, |_| true).await.map(|_| ())
     }
@@ -284,8 +286,8 @@ impl MailboxRecord {
     }
 }
 
-/// Creates a mailbox. Its UIDVALIDITY is the Unix time, but at least one more than the last one of the
-/// account.
+/// Creates a mailbox. Its UIDVALIDITY is the Unix time, but at least one more than the last UIDVALIDITY that
+/// the account assigned.
 pub(in crate::mailstore) fn insert_mailbox(
     tx: &mut Transaction,
     account: AccountId,

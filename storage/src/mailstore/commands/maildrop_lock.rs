@@ -20,7 +20,7 @@ impl MailStore {
         }
         let lock = async |tx: &mut Transaction| {
             read_account(tx, account).await?;
-            // A snapshot read: the next heartbeat must not cause a conflict.
+            // Use a snapshot read, so that the other holder's next heartbeat does not cause a conflict.
             if let Some(other) = other_holder(tx, account, holder).await?
                 && tx.get_snapshot(&heartbeat_key(other)).await?.is_some()
             {

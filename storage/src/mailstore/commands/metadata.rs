@@ -14,7 +14,7 @@ use crate::{Error, Result};
 /// An annotation of a mailbox, or of an account.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MetadataEntry {
-    /// The user that it belongs to; `None` if all users share it.
+    /// The user that it belongs to; `None` if all users share the annotation.
     pub user: Option<AccountId>,
     /// Its name, without the prefix that marks it as private or shared.
     pub name: String,
@@ -49,7 +49,8 @@ impl MailStore {
         Ok(entries)
     }
 
-    /// Changes annotations: all of them, or on an error none. `NotFound` (mailbox), `TooLarge` (too many).
+    /// Changes annotations atomically: after an error, none is changed. May fail with `NotFound` (mailbox) or
+    /// `TooLarge` (too many annotations).
     pub async fn change_metadata(
         &self,
         account: AccountId,

@@ -1,4 +1,4 @@
-//! One operation of the mail store in each file.
+//! The operations of the mail store, one per file.
 
 pub(in crate::mailstore) mod accounts;
 pub(in crate::mailstore) mod acl;

@@ -19,39 +19,40 @@ const LEASE: u8 = 0;
 const REVISION: u8 = 1;
 const INDEX: u8 = 2;
 
-/// A URL that is notified of changes in an account. Stored inside a record: its fields never change.
+/// A URL that is notified of changes in an account. This struct is stored inside a record, so fields must not
+/// be added, removed or reordered.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushSubscription {
     /// Random id.
     pub id: [u8; 16],
     /// Credential with which the client that created the subscription was logged in.
     pub credential: Credential,
-    /// Hash that changes when that credential is revoked.
+    /// Hash that changes when `credential` is revoked.
     pub credential_mark: [u8; 16],
     /// Name that the client has chosen for itself.
     pub device: String,
-    /// Where notifications go. Never logged: it identifies a device.
+    /// URL to which notifications are sent. It is never logged, because it identifies a device.
     pub url: String,
     /// The client's public key and authentication secret (RFC 8291), if notifications are encrypted.
     pub keys: Option<(Vec<u8>, [u8; 16])>,
     /// Random code that was sent to the URL.
     pub verification_code: String,
-    /// Whether the client has returned that code.
+    /// Whether the client has returned `verification_code`.
     pub is_verified: bool,
-    /// When it ends, by the wall clock.
+    /// When the subscription expires, by the wall clock.
     pub expires: Timestamp,
-    /// Types of objects that the client wants; `None`: all.
+    /// Types of objects for which the client wants notifications; `None` for all types.
     pub types: Option<Vec<String>>,
     /// Hashes of the states that the client was last notified of.
     pub notified: Vec<u64>,
 }
 
-/// The push subscriptions of an account. Stored: new fields go to the end.
+/// The push subscriptions of an account. This record is stored, so new fields must be added at the end.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushSubscriptions {
-    /// Oldest first.
+    /// The subscriptions, oldest first.
     pub list: Vec<PushSubscription>,
-    /// When the last ones were created, by the wall clock, for a rate limit.
+    /// Creation times of the most recent subscriptions, by the wall clock. Used for a rate limit.
     pub created: Vec<Timestamp>,
 }
 
@@ -68,13 +69,13 @@ fn index_key(account: AccountId) -> Bytes {
 }
 
 impl MailStore {
-    /// Returns the subscriptions of an account, also expired ones. `NotFound` if the account is deleted.
+    /// Returns the subscriptions of an account, including expired ones. `NotFound` if the account is deleted.
     pub async fn push_subscriptions(&self, account: AccountId) -> Result<PushSubscriptions> {
         read_subscriptions(&mut self.inner.db.begin(), account).await
     }
 
-    /// Changes the subscriptions of an account. `change` may run again on its own result. `NotFound` if the account is
-    /// deleted.
+    /// Changes the subscriptions of an account. If the transaction is retried, `change` may be called again
+    /// on subscriptions that it has already changed. `NotFound` if the account is deleted.
     pub async fn change_push_subscriptions<T: Send>(
         &self,
         account: AccountId,
@@ -99,7 +100,8 @@ impl MailStore {
         self.inner.db.run_idempotent(async |tx| set_indexed(tx, account, false).await).await
     }
 
-    /// Returns up to `limit` accounts with subscriptions, in ascending order after the given one.
+    /// Returns up to `limit` accounts with subscriptions, in ascending order starting after the account
+    /// `after`.
     pub async fn push_accounts(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<AccountId>> {
         let mut range = KeyRange::prefix(&key(INDEX).finish());
         if let Some(after) = after {
@@ -122,8 +124,8 @@ impl MailStore {
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
     }
 
-    /// Returns a future that completes when the account's subscriptions, its number of messages, the names of its
-    /// mailboxes or anything in INBOX have changed, or may have. Takes four watches.
+    /// Returns a future that completes when the account's subscriptions, its number of messages, the names of
+    /// its mailboxes or anything in INBOX have changed, or may have. The future uses four watches.
     pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
         let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
         let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());

@@ -31,8 +31,8 @@ impl MailStore {
     }
 
     /// Opens messages of one mailbox, in the order given; ascending UIDs are fastest. Short bodies are loaded
-    /// in advance, up to `ahead_octets` (or one body) at a time. If a message cannot be read, its item is an
-    /// error and the others follow.
+    /// in advance, up to `ahead_octets` (or one body) at a time. If a message cannot be read, the stream
+    /// yields an error for it and continues with the next message.
     pub fn read_many(
         &self,
         records: &[&MessageMetadata],
@@ -58,8 +58,8 @@ impl MailStore {
         })
     }
 
-    /// Reads the local headers of the messages in the same mailbox as `places[0]` with one range read, and
-    /// all other headers one by one.
+    /// Reads local headers. Uses one range read for the messages in the same mailbox as `places[0]`, and a
+    /// separate read for each other message.
     async fn prefixes_together(&self, places: &[LocalHeaderKey]) -> Vec<Result<Bytes>> {
         let mut wanted = places.iter().filter(|place| place.octets > 0 && place.is_same_mailbox(&places[0]));
         let mut found = Vec::new();
@@ -67,7 +67,7 @@ impl MailStore {
             let mut tx = self.inner.db.begin();
             let range = (first.uid.get(), last.uid.get());
             let read = read_step(&mut tx, subspace::SUMMARY, first.mailbox, range).await;
-            // On an error, the single reads below report it.
+            // An error is ignored here, because the reads of single headers below will report it.
             found = read.map(|(values, _)| values).unwrap_or_default();
         }
         let mut prefixes = Vec::with_capacity(places.len());
@@ -109,8 +109,8 @@ impl LocalHeaderKey {
         self.mailbox == other.mailbox
     }
 
-    /// Returns the local header as a copy, so that it does not keep the summary, which shares its buffer, in
-    /// memory.
+    /// Returns a copy of the local header. A slice would keep the summary in memory too, because header and
+    /// summary share one buffer.
     fn prefix_of(self, value: &Bytes) -> Result<Bytes> {
         let (prefix, _) = decode_summary(value)?;
         if prefix.len() != self.octets as usize {
@@ -120,7 +120,7 @@ impl LocalHeaderKey {
     }
 }
 
-/// Reads ranges of a message.
+/// Reads ranges of octets from a message.
 pub struct MessageReader {
     prefix: Bytes,
     body: BodyReader,
@@ -153,9 +153,9 @@ impl MessageReader {
         stream::iter(prefix.map(Ok)).chain(body).boxed()
     }
 
-    /// Like [`Self::read`], but waits until the first octets of the body are available: for protocols that
-    /// announce a length before the octets and cannot take it back. Reads at most `ahead_octets`, or 64 KiB,
-    /// of the body in advance.
+    /// Like [`Self::read`], but waits until the first octets of the body are available. This is for protocols
+    /// that announce a length before the octets and cannot report an error afterwards. Reads at most
+    /// `ahead_octets`, or 64 KiB, of the body in advance.
     pub async fn read_prefetched(
         &self,
         range: Range<u64>,
@@ -166,7 +166,7 @@ impl MessageReader {
         Ok(stream::iter(prefix.into_iter().chain(first).map(Ok)).chain(body).boxed())
     }
 
-    /// Returns the parts of the range that are in the local header, if any, and in the body.
+    /// Splits the range into the part within the local header, if any, and the part within the body.
     fn parts(
         &self,
         range: Range<u64>,

@@ -1,6 +1,6 @@
-//! Stores octets that belong to no message yet, such as attachments uploaded for a draft. They are stored
-//! like a message that was expunged at once: no mailbox shows them, and they are purged like other expunged
-//! messages.
+//! Stores octets that are not part of a message yet, such as attachments uploaded for a draft. They are
+//! stored like a message that was expunged at once: no mailbox shows them, and they are purged like other
+//! expunged messages.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ impl MailStore {
             let uid = edit.skip_uid()?;
             self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
             let at = tx.now().await?.minus(early);
-            // Marked as moved, so that a restore does not bring it back.
+            // Mark the upload as moved, so that a restore does not put it into the mailbox.
             let kept = ExpungedMessage { at, moved: true, message: StoredMessage::from_new(&message, now) };
             tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
             tx.set(

@@ -1,5 +1,5 @@
-//! Lists the mailboxes of other accounts that a user may see. They count as subscribed until the user
-//! unsubscribes from them.
+//! Lists the mailboxes that other accounts share with a user. These mailboxes count as subscribed until the
+//! user unsubscribes from them.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -40,8 +40,8 @@ impl MailStore {
         Ok(accounts.into_iter().collect())
     }
 
-    /// Returns the mailboxes of another account on which the user has any right, sorted by name. An empty list if the
-    /// account was deleted.
+    /// Returns the mailboxes of another account on which the user has any right, sorted by name. Returns an
+    /// empty list if the account was deleted.
     pub async fn mailboxes_shared_with(
         &self,
         user: AccountId,
@@ -66,7 +66,8 @@ impl MailStore {
         Ok(shared.collect())
     }
 
-    /// Subscribes or unsubscribes a mailbox of another account. `TooLarge` if too many are unsubscribed.
+    /// Subscribes or unsubscribes a mailbox of another account. `TooLarge` if the user has unsubscribed from
+    /// too many mailboxes.
     pub async fn set_shared_subscribed(
         &self,
         user: AccountId,

@@ -31,7 +31,7 @@ pub enum FlagChange {
 /// Result of STORE.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StoreFlagsResult {
-    /// Messages with changed flags and their new MODSEQ, by UID.
+    /// UID and new MODSEQ of each message that had its flags changed, sorted by UID.
     pub changed: Vec<(Uid, ModSeq)>,
     /// Messages that were not changed because their MODSEQ is above `unchanged_since` (MODIFIED, RFC 7162
     /// §3.1.3).
@@ -41,7 +41,7 @@ pub struct StoreFlagsResult {
 /// A change of the flags of several messages.
 #[derive(Debug, Clone, Copy)]
 pub struct StoreFlags<'a> {
-    /// The messages; those that do not exist are ignored.
+    /// UIDs of the messages to change. UIDs that do not exist are ignored.
     pub uids: &'a UidSet,
     /// The change.
     pub change: &'a FlagChange,
@@ -52,7 +52,7 @@ pub struct StoreFlags<'a> {
     pub own_seen: Option<AccountId>,
 }
 
-// A flag change with the mailbox's keyword numbers.
+// A flag change in which keywords are encoded as numbers from the mailbox's keyword table.
 enum StoredFlagChange {
     Add(StoredFlags),
     Remove(StoredFlags),

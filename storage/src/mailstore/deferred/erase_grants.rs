@@ -23,7 +23,7 @@ impl MailStore {
         Ok(())
     }
 
-    /// Removes a few access control lists of the account. Returns whether none is left.
+    /// Removes a few access control lists of the account. Returns true once no list is left.
     async fn erase_own_acls(&self, account: AccountId) -> Result<bool> {
         let erase = async |tx: &mut Transaction| {
             let Some(record) = tx.get(&keys::account(account)).await? else { return Ok(true) };
@@ -60,5 +60,6 @@ impl MailStore {
     }
 }
 
-/// Lists that one transaction changes. Each can have a thousand entries.
+/// Maximum number of access control lists that one transaction changes. It is low because each list can have
+/// a thousand entries.
 const ACLS_PER_STEP: usize = DEFERRED_ITEMS / 10;

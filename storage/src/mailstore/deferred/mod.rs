@@ -1,4 +1,5 @@
-//! Work that a commit leaves for later: purging expired messages, mailboxes and accounts.
+//! Deferred tasks: work that a commit leaves for later, such as purging expired messages, mailboxes and
+//! accounts.
 
 mod erase_grants;
 pub(in crate::mailstore) mod purge;

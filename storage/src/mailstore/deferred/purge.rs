@@ -19,7 +19,7 @@ use crate::mailstore::write::expunged::{ExpungeInfo, retain_expunged, schedule_p
 use crate::types::{AccountId, MailboxKey, Timestamp};
 use crate::{Error, Result};
 
-/// Read options for one step of a task.
+/// Returns the range options for one step of a task.
 pub(super) fn step(limit: usize) -> RangeOptions {
     RangeOptions { limit: Some(limit), reverse: false, snapshot: true }
 }

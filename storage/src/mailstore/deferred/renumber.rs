@@ -1,5 +1,5 @@
-//! Renumbers a mailbox before it has used up its UIDs: a new mailbox takes its name, and the messages move there.
-//! Clients see another UIDVALIDITY, and read the mailbox again (RFC 9051 §2.3.1.1).
+//! Renumbers a mailbox before it has used up its UIDs: a new mailbox takes its name, and the messages move
+//! there. Clients see a different UIDVALIDITY, and read the mailbox again (RFC 9051 §2.3.1.1).
 
 use crate::kv::Transaction;
 use crate::kv::record::Record;

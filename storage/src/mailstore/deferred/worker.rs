@@ -125,7 +125,7 @@ impl MailStore {
     }
 
     // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
-    // entries, so that concurrent readers get too many changes, never too few.
+    // entries, so that a concurrent reader may get more changes than necessary, but never misses one.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
         let shorten = async |tx: &mut Transaction| {
@@ -144,7 +144,7 @@ impl MailStore {
             Ok(Some(low_water))
         };
         if let Some(low_water) = self.inner.db.run(shorten).await? {
-            // An entry may have several parts: delete all of them, and all earlier entries.
+            // An entry may have several parts. Delete all its parts, and all earlier entries.
             let after = keys::change(mailbox, ModSeq(low_water.0 + 1), 0);
             self.inner.db.clear_range_in_batches(KeyRange::new(log.begin.clone(), after)).await?;
         }

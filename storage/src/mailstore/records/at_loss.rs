@@ -15,8 +15,8 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
 use crate::types::{MailboxKey, Uid};
 
-/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet of an id
-/// allocator.
+/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet that identifies
+/// an id allocator.
 const UIDS: u8 = b'u';
 
 fn of_loss(loss: u64) -> KeyWriter {
@@ -49,7 +49,7 @@ pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, loss: u64)
     Ok(Some(loss).filter(|_| key.rest().is_empty()))
 }
 
-/// Returns the first UID of the mailbox that may have been lost: 1 if the mailbox was created later.
+/// Returns the first UID of the mailbox that may have been lost: 1 if the mailbox was created after the loss.
 pub(in crate::mailstore) async fn first_lost_uid(
     tx: &mut Transaction,
     loss: u64,

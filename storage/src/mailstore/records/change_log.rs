@@ -1,5 +1,5 @@
 //! Encodes the change log: what each commit changed in a mailbox, by MODSEQ. Adjacent UIDs that got the same
-//! flags are one item, so that setting a flag on thousands of messages takes a few octets.
+//! flags are encoded as one item, so that setting a flag on thousands of messages takes a few octets.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::limits::CHANGE_ENTRY_OCTETS;
 
 const VERSION: u8 = 1;
 
-/// New flags, or the expunge, of a range of UIDs.
+/// A change to a range of UIDs: the messages got new flags or were expunged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct RangeChange {
     pub(in crate::mailstore) first: u32,
@@ -32,7 +32,7 @@ pub(in crate::mailstore) fn add(changes: &mut Vec<RangeChange>, uid: u32, flags:
     changes.push(RangeChange { first: uid, last: uid, flags });
 }
 
-/// Encodes the changes, starting another value after each [`CHANGE_ENTRY_OCTETS`].
+/// Encodes the changes, starting a new value whenever the current value reaches [`CHANGE_ENTRY_OCTETS`].
 pub(in crate::mailstore) fn encode(changes: &[RangeChange]) -> Vec<Bytes> {
     let mut parts = Vec::new();
     let mut out = vec![VERSION];

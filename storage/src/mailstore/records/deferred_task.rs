@@ -52,14 +52,15 @@ impl DeferredTask {
         }
     }
 
-    /// Returns the keys of the purges that are due: those for messages expunged up to and including `day`.
+    /// Returns the keys of the purge tasks that are due, which cover the messages expunged up to and
+    /// including `day`.
     pub(in crate::mailstore) fn due_purges(day: u32) -> KeyRange {
         let purge = KeyWriter::new(subspace::WORK).u8(PURGE);
         let after = KeyWriter::new(subspace::WORK).u8(PURGE).u32(day.saturating_add(1)).finish();
         KeyRange::new(purge.finish(), after)
     }
 
-    /// Returns the keys of all other tasks, which are always due.
+    /// Returns the keys of all tasks other than purges. These tasks are always due.
     pub(in crate::mailstore) fn others() -> KeyRange {
         let others = KeyWriter::new(subspace::WORK).u8(DRAIN).finish();
         KeyRange::new(others, KeyRange::prefix(&[subspace::WORK]).end)

@@ -8,13 +8,13 @@ use crate::kv::Transaction;
 use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 
-/// `A acct 4`: while it exists, no expunged message of the account is purged. Uploads and the records of
-/// moved or restored messages are still purged.
+/// `A acct 4`: while this record exists, no expunged message of the account is purged. Uploads and the
+/// records of moved or restored messages are still purged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegalHold {
-    /// When it began, by the store clock.
+    /// When the hold began, by the store clock.
     pub since: Timestamp,
-    /// What the administrator has noted, such as the name of a case.
+    /// The administrator's note, such as the name of a case.
     pub reason: String,
 }
 

@@ -8,7 +8,7 @@ use crate::types::ImportId;
 /// `J acct id`: the account has imported the message with this id.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ImportRecord {
-    /// Hash of its text.
+    /// Hash of the message's text.
     pub(in crate::mailstore) content: ImportId,
 }
 

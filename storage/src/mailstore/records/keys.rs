@@ -9,10 +9,11 @@ use crate::kv::{KeyRange, KeyReader, KeyWriter};
 use crate::mailstore::MailboxName;
 use crate::types::{AccountId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, Uid};
 
-/// Takes the place of a mailbox id in the key of an account's own access control list.
+/// Takes the place of a mailbox id in the key of the access control list of the whole account.
 pub(in crate::mailstore) const WHOLE_ACCOUNT: MailboxId = MailboxId(0);
 
-/// Shards of a domain's usage counter, because many accounts update it at once.
+/// Number of shards of a domain's usage counter. The counter is sharded because many accounts update it at
+/// once.
 pub(in crate::mailstore) const USAGE_SHARDS: u8 = 16;
 
 fn of_account(space: u8, account: AccountId) -> KeyWriter {
@@ -27,7 +28,7 @@ pub(in crate::mailstore) fn account(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(0).finish()
 }
 
-/// Returns whether this is an [`account`] key, and not another one of the subspace.
+/// Returns whether this is an [`account`] key, and not another key of the same subspace.
 pub(in crate::mailstore) fn is_account(key: &[u8]) -> bool {
     key.first() == Some(&subspace::ACCOUNT) && key.last() == Some(&0)
 }
@@ -49,7 +50,8 @@ pub(in crate::mailstore) fn hold(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(4).finish()
 }
 
-/// Holds a day, and the octets that the account has uploaded on it: little-endian numbers of 4 and 8 octets.
+/// Holds a day, and the octets that the account has uploaded on that day, as little-endian numbers of 4 and 8
+/// octets.
 pub(in crate::mailstore) fn uploaded(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(5).finish()
 }
@@ -62,7 +64,7 @@ pub(in crate::mailstore) fn push_subscriptions(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(7).finish()
 }
 
-/// Holds the incarnation that has locked the account's maildrop.
+/// Holds the incarnation of the process that has locked the account's maildrop.
 pub(in crate::mailstore) fn maildrop_lock(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(8).finish()
 }
@@ -167,7 +169,8 @@ pub(in crate::mailstore) fn imported(account: AccountId, id: ImportId) -> Bytes 
 /// Returns the keys of one subspace and mailbox with the UIDs `first` to `last`, both included.
 pub(in crate::mailstore) fn uids(space: u8, mailbox: MailboxKey, first: u32, last: u32) -> KeyRange {
     let begin = of_mailbox(space, mailbox).u32(first).finish();
-    // The additional zero octet includes the key of `last`, which ends with the UID.
+    // The key of `last` ends with the UID. The additional zero octet makes the exclusive end of the range
+    // include that key.
     KeyRange::new(begin, of_mailbox(space, mailbox).u32(last).u8(0).finish())
 }
 
@@ -257,7 +260,7 @@ pub(in crate::mailstore) fn acl_revision(account: AccountId) -> Bytes {
     of_account(subspace::ACL, account).u8(1).finish()
 }
 
-/// Exists if the access control list names the account.
+/// This key exists if the access control list names the account.
 pub(in crate::mailstore) fn account_grant(grantee: AccountId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(0).u64(grantee.0);
     key.u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
@@ -267,7 +270,7 @@ pub(in crate::mailstore) fn account_grants(grantee: AccountId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::GRANT).u8(0).u64(grantee.0).finish())
 }
 
-/// Exists if the access control list names everyone in the domain.
+/// This key exists if the access control list names everyone in the domain.
 pub(in crate::mailstore) fn domain_grant(domain: DomainId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(1).u64(domain.0);
     key.u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
@@ -277,7 +280,7 @@ pub(in crate::mailstore) fn domain_grants(domain: DomainId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::GRANT).u8(1).u64(domain.0).finish())
 }
 
-/// Exists if the user has unsubscribed the mailbox of another account.
+/// This key exists if the user has unsubscribed from the mailbox of another account.
 pub(in crate::mailstore) fn unsubscribed(user: AccountId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(2).u64(user.0);
     key.u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()

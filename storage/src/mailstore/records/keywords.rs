@@ -1,4 +1,4 @@
-//! The stored keyword table of a mailbox, and flags encoded with it.
+//! The stored keyword table of a mailbox, and flags encoded with that table.
 
 use std::collections::HashMap;
 
@@ -23,7 +23,7 @@ pub(crate) struct KeywordTable {
 }
 
 impl KeywordTable {
-    /// Decodes the table: keywords separated by spaces, which no keyword contains.
+    /// Decodes the table: keywords separated by spaces. A keyword cannot contain a space.
     pub(crate) fn decode(value: &[u8]) -> Result<Self> {
         let corrupt = || Error::Corrupt("keyword table".into());
         let (1, text) = value.split_first().map(|(version, text)| (*version, text)).ok_or_else(corrupt)?

@@ -8,8 +8,9 @@ pub(in crate::mailstore) fn loss_epoch(modseq: ModSeq) -> u64 {
     modseq.0 >> SKIPPED_MODSEQ_BITS
 }
 
-/// Returns the MODSEQ to use if a client names `since`: `since` itself, or 0 if data was lost after it. In
-/// that case the client may have seen changes that are lost, so it must get all messages again.
+/// Returns the MODSEQ to use when a client asks for the changes after `since`. The result is `since` itself,
+/// or 0 if data was lost after `since`. After such a loss the client may have seen changes that are lost, so
+/// it must get all messages again.
 pub(in crate::mailstore) fn reliable_since(since: ModSeq, highest: ModSeq) -> ModSeq {
     if loss_epoch(since) < loss_epoch(highest) { ModSeq(0) } else { since }
 }

@@ -14,7 +14,8 @@ use crate::{Error, Result};
 pub(in crate::mailstore) struct MailAccountRecord {
     pub(in crate::mailstore) domain: DomainId,
     pub(in crate::mailstore) next_mailbox: u64,
-    // No UIDVALIDITY ever assigned in the account is greater than this, so a reused name gets a greater one.
+    // Upper bound of all UIDVALIDITY values ever assigned in the account. It ensures that a reused mailbox
+    // name gets a greater UIDVALIDITY.
     pub(in crate::mailstore) last_uid_validity: u32,
     pub(in crate::mailstore) deleted: bool,
 }
@@ -74,7 +75,7 @@ impl Record for CountersRecord {
     const VERSION: u8 = 1;
 }
 
-/// Returns the mailbox with that name, whether its characters are composed or not.
+/// Returns the mailbox with that name, whether the name is stored in composed or decomposed Unicode form.
 pub(in crate::mailstore) async fn find(
     tx: &mut Transaction,
     account: AccountId,

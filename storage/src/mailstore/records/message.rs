@@ -22,7 +22,7 @@ pub(in crate::mailstore) struct StoredMessage {
     pub(in crate::mailstore) modseq: u64,
     pub(in crate::mailstore) internal_date: Timestamp,
     pub(in crate::mailstore) save_date: Timestamp,
-    // Local header and body together.
+    // Size of the local header and the body together.
     pub(in crate::mailstore) size_octets: u64,
     pub(in crate::mailstore) prefix_octets: u32,
     pub(in crate::mailstore) body: BodyId,
@@ -91,7 +91,7 @@ impl StoredMessage {
         })
     }
 
-    /// Decodes flags and MODSEQ only, which is all that a view keeps.
+    /// Decodes only the flags and the MODSEQ, because a view keeps no other fields of the record.
     pub(in crate::mailstore) fn decode_flags_and_modseq(value: &[u8]) -> Result<(StoredFlags, u64)> {
         let mut from = Reader::versioned(value, MESSAGE_VERSION)?;
         Ok((take_flags(&mut from)?, from.number()?))

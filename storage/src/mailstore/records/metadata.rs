@@ -1,4 +1,5 @@
-//! Annotations of mailboxes (RFC 5464): texts that programs keep with a mailbox, for one user or for all.
+//! Annotations of mailboxes (RFC 5464): texts that programs keep with a mailbox, either for one user or for
+//! all users.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use crate::kv::record::Record;
 use crate::kv::{KeyRange, KeyReader, key::subspace};
 use crate::types::{AccountId, MailboxKey};
 
-/// `G account mailbox 4 user entry`: the value of an entry. The user is 0 if all users share it.
+/// `G account mailbox 4 user entry`: the value of an entry. The user is 0 if all users share the entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct MetadataRecord {
     pub(in crate::mailstore) value: Vec<u8>,
@@ -26,7 +27,7 @@ pub(in crate::mailstore) fn entry(mailbox: MailboxKey, user: Option<AccountId>, 
     keys::metadata(mailbox).u64(user.unwrap_or(EVERYONE).0).text(name).finish()
 }
 
-/// Returns the keys of the entries of one user, or of those that all users share.
+/// Returns the keys of the entries of one user, or of the entries that all users share.
 pub(in crate::mailstore) fn entries(mailbox: MailboxKey, user: Option<AccountId>) -> KeyRange {
     KeyRange::prefix(&keys::metadata(mailbox).u64(user.unwrap_or(EVERYONE).0).finish())
 }

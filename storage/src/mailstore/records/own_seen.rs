@@ -1,5 +1,5 @@
 //! The `\Seen` flags that a user has in another user's mailbox. UIDs are divided into blocks, so that a
-//! change writes little.
+//! change writes only a small amount of data.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,12 +16,12 @@ pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;
 /// blocks.
 const KEPT_CHANGES: usize = 32;
 
-/// `G account mailbox 3 user`: exists if the user has flags of its own in this mailbox.
+/// `G account mailbox 3 user`: this record exists if the user has its own `\Seen` flags in this mailbox.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct OwnSeenState {
     /// MODSEQ of the last change.
     pub(in crate::mailstore) modseq: u64,
-    /// The last changes: MODSEQ, first and last block.
+    /// The most recent changes, each as its MODSEQ and the first and last block that it affected.
     changes: Vec<(u64, u32, u32)>,
 }
 
@@ -38,7 +38,7 @@ impl OwnSeenState {
         self.modseq = modseq;
     }
 
-    /// Returns the blocks that may differ from those at the MODSEQ `known`.
+    /// Returns the blocks that may have changed since the MODSEQ `known`.
     pub(in crate::mailstore) fn changed_since(&self, known: u64) -> (u32, u32) {
         let reaches_back = self.changes.first().is_some_and(|oldest| oldest.0 <= known);
         let missed = self.changes.iter().filter(|change| change.0 > known);
@@ -123,7 +123,7 @@ pub(in crate::mailstore) fn blocks(
     KeyRange::new(begin, of_user(mailbox, user).u32(last).u8(0).finish())
 }
 
-/// Reads the number from a key of [`blocks`].
+/// Reads the block number from a key of [`blocks`].
 pub(in crate::mailstore) fn block_of(key: &[u8]) -> Result<u32> {
     key.last_chunk::<4>().map(|octets| u32::from_be_bytes(*octets)).ok_or_else(varint::corrupt)
 }

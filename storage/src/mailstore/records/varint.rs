@@ -17,7 +17,8 @@ pub(in crate::mailstore) fn put_signed(out: &mut Vec<u8>, value: i64) {
     put(out, ((value << 1) ^ (value >> 63)) as u64);
 }
 
-/// Reads from the front of the remaining octets. Every method fails with `Corrupt` if too few are left.
+/// Reads from the front of the remaining octets. Every method fails with `Corrupt` if too few octets are
+/// left.
 pub(in crate::mailstore) struct Reader<'a>(pub(in crate::mailstore) &'a [u8]);
 
 impl<'a> Reader<'a> {

@@ -7,10 +7,10 @@ use super::words::words;
 use crate::mailstore::records::varint;
 use crate::types::Uid;
 
-/// Estimated memory of a word, beside its octets.
+/// Estimated memory overhead of a word, in addition to the word's own octets.
 const WORD_OVERHEAD_OCTETS: usize = 112;
 
-/// The words of the messages so far.
+/// The words of the messages that have been added so far.
 #[derive(Debug, Default)]
 pub(super) struct WordTableBuilder {
     words: HashMap<Box<str>, Postings>,
@@ -28,7 +28,7 @@ struct Postings {
     encoded: Vec<u8>,
     previous: u32,
     last: u32,
-    /// Sections of the last message that have the word.
+    /// The sections (header, body) of the last message that contain the word.
     sections: u8,
 }
 

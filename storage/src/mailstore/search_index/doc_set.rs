@@ -1,4 +1,4 @@
-//! Sets of messages of one part, by their position in it.
+//! Sets of messages within one part of the index. A message is identified by its position in the part.
 
 /// A bitmap with one bit per message.
 #[derive(Debug, Clone, PartialEq, Eq)]

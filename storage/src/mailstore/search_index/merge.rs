@@ -12,8 +12,8 @@ use crate::{Error, Result};
 
 impl MailStore {
     /// Rewrites neighbouring parts of a mailbox as a single part, without the messages that were expunged.
-    /// Errors as for [`IndexPartWriter::commit`]. If a part is damaged or missing, it is removed and the
-    /// error is returned.
+    /// Fails with the same errors as [`IndexPartWriter::commit`]. If a part is damaged or missing, it is
+    /// removed and the error is returned.
     pub async fn merge_index_parts(&self, parts: &[IndexPart]) -> Result<()> {
         let (Some(first), Some(last)) = (parts.first(), parts.last()) else { return Ok(()) };
         let uids = first.first..=last.last();
@@ -32,8 +32,8 @@ impl MailStore {
     /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
     /// expunged messages, so that it must be rewritten.
     pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
-        // Compare whole days, as the list of due mailboxes does. Otherwise a part could be a few hours too
-        // young at the midnight at which its mailbox is due.
+        // Compare whole days, as the list of due mailboxes does. A mailbox becomes due at midnight, so with
+        // exact times its part could still be a few hours too young to be rewritten.
         if part.record.written_at.day() + INDEX_EXPUNGED_DAYS > self.inner.db.now().await?.day() {
             return Ok(false);
         }

@@ -1,11 +1,12 @@
-//! The search index: which messages of a mailbox contain a text. It consists of immutable parts, each for a
-//! range of UIDs and stored as a body. A part has the words of its messages, where each word occurs, and the
-//! text itself, in which phrases are verified. The caller searches directly all messages that no part covers,
-//! so a missing part makes a search slower, never incomplete.
+//! The search index: which messages of a mailbox contain a text. It consists of immutable parts, each of
+//! which covers a range of UIDs and is stored as a body. A part contains the words of its messages, the list
+//! of messages for each word, and the text itself, which is used to verify phrases. Messages that no part
+//! covers are searched directly by the caller, so a missing part makes a search slower, never incomplete.
 //!
-//! Reading order: `words` of a text; the `pattern` that a needle becomes; `doc_set`; `word_table`, the searched
-//! half of a part; `builder`, which makes one; `word_table_cache`; stored `records`; `write`, `merge` and
-//! `search`; `schedule`, the list of mailboxes that are due for indexing.
+//! Reading order: `words` (splits a text into words), `pattern` (turns a search string into terms), `doc_set`
+//! (sets of messages), `word_table` (the inverted index of a part), `builder` (builds a word table),
+//! `word_table_cache`, `records` (stored records), `write`, `merge`, `search`, and `schedule` (lists the
+//! mailboxes that are due for indexing).
 
 mod builder;
 mod doc_set;

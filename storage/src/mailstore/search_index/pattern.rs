@@ -3,7 +3,7 @@
 //!
 //! A needle with a single word occurs in a message if and only if one of the message's words contains it. If
 //! a needle has several words, the first must be the end of a word of the message, the last must be the
-//! beginning of one, and the words between them must be whole words.
+//! beginning of a word, and the words between them must be whole words.
 
 use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 
@@ -13,8 +13,8 @@ pub struct SearchPattern {
     pub(super) text: String,
     /// Each term is a substring of a word. A line break in a term marks the beginning or the end of the word.
     pub(super) terms: Vec<String>,
-    /// Whether every message with all terms is a match. If false, the text of each such message must be
-    /// checked.
+    /// Whether every message that contains all terms is a match. If false, the text of each such message must
+    /// be checked.
     pub(super) is_exact: bool,
 }
 

@@ -24,10 +24,10 @@ pub(in crate::mailstore) struct PartRecord {
     pub(in crate::mailstore) body: BodyId,
     pub(in crate::mailstore) last_uid: u32,
     pub(in crate::mailstore) messages: u32,
-    /// Length of the body, and of the texts at its beginning.
+    /// `octets` is the length of the body; `text_octets` is the length of the texts at the start of the body.
     pub(in crate::mailstore) octets: u64,
     pub(in crate::mailstore) text_octets: u64,
-    /// Version of the function that returned the texts.
+    /// Version of the function that extracted the texts from the messages.
     pub(in crate::mailstore) text_version: u8,
     pub(in crate::mailstore) written_at: Timestamp,
 }
@@ -36,7 +36,7 @@ impl Record for PartRecord {
     const VERSION: u8 = 1;
 }
 
-/// `x s`: every mailbox was listed as due for this version of the text.
+/// `x s`: every mailbox was listed as due for this version of the text extraction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ScheduledRecord {
     pub(in crate::mailstore) text_version: u8,
@@ -75,7 +75,7 @@ impl IndexPart {
         self.record.octets
     }
 
-    /// Returns the version of the text that the part has.
+    /// Returns the version of the text extraction with which the part was written.
     pub fn text_version(&self) -> u8 {
         self.record.text_version
     }
@@ -118,7 +118,8 @@ pub(in crate::mailstore) fn parts_of_account(account: AccountId) -> KeyRange {
     KeyRange::prefix(&of_kind(PART).u64(account.0).finish())
 }
 
-/// `x d day account mailbox`: the mailbox is due for indexing on that day (days since 1970); 0 for at once.
+/// `x d day account mailbox`: the mailbox is due for indexing on that day (days since 1970). Day 0 means
+/// immediately.
 pub(in crate::mailstore) fn due(day: u32, mailbox: MailboxKey) -> Bytes {
     of_kind(DUE).u32(day).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }
@@ -135,7 +136,8 @@ pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> By
     of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }
 
-/// Returns the keys of mailboxes with documents, with or without those that are indexed later.
+/// Returns the keys of the mailboxes that may have unindexed documents. Mailboxes that are indexed later are
+/// included only if `with_later` is true.
 pub(in crate::mailstore) fn all_documents(with_later: bool) -> KeyRange {
     match with_later {
         true => KeyRange::prefix(&of_kind(DOCUMENTS).finish()),

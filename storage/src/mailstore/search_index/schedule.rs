@@ -1,5 +1,5 @@
-//! The lists of mailboxes that are due for indexing. A commit adds its mailbox at every
-//! [`INDEX_DUE_MESSAGES`]th message, so that deliveries do almost nothing for the index. Mailboxes with new
+//! The lists of mailboxes that are due for indexing. A commit lists its mailbox only once per
+//! [`INDEX_DUE_MESSAGES`] messages, so that the index adds almost no work to deliveries. Mailboxes with new
 //! documents are in a list of their own, because the text of documents can be searched only through the
 //! index.
 
@@ -25,7 +25,7 @@ pub struct DueMailbox {
     pub mailbox: MailboxKey,
     /// Why it is due.
     pub reason: IndexReason,
-    // The key that lists it.
+    // The key under which the mailbox is listed as due.
     key: Bytes,
 }
 
@@ -34,13 +34,15 @@ pub struct DueMailbox {
 pub enum IndexReason {
     /// Enough messages were added.
     NewMessages,
-    /// The text of expunged messages must leave the index.
+    /// The text of expunged messages must be removed from the index.
     ExpungedText,
-    /// It may have documents that are not indexed, even if there are few messages.
+    /// The mailbox may contain documents that are not indexed. It is due even if it has only a few new
+    /// messages.
     Documents,
 }
 
-/// Lists the mailbox if the commit has passed another multiple of [`INDEX_DUE_MESSAGES`].
+/// Lists the mailbox as due if the commit has raised its UIDNEXT to or past another multiple of
+/// [`INDEX_DUE_MESSAGES`].
 pub(in crate::mailstore) fn schedule_after_commit(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -56,7 +58,8 @@ pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: Ma
     tx.set(records::documents(true, mailbox), Bytes::new());
 }
 
-/// Lists the mailbox for the day on which the text of messages purged now must leave its index.
+/// Lists the mailbox as due on the day by which the text of the messages that are purged now must be removed
+/// from the index.
 pub(in crate::mailstore) async fn schedule_after_purge(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -70,7 +73,7 @@ pub(in crate::mailstore) async fn schedule_after_purge(
 }
 
 impl MailStore {
-    /// Returns access to the lease of the node that writes the search index.
+    /// Returns a handle to the lease of the node that writes the search index.
     pub fn index_lease(&self) -> Lease {
         self.inner.bodies.lease_of(records::lease())
     }
@@ -98,8 +101,8 @@ impl MailStore {
         Ok(all)
     }
 
-    /// Removes a mailbox from the list, after everything below `uid_next` was indexed. It stays if enough
-    /// messages were added since.
+    /// Removes a mailbox from the list, after everything below `uid_next` was indexed. The mailbox stays in
+    /// the list if enough messages have been added since then.
     pub async fn indexing_finished(&self, due: &DueMailbox, uid_next: u32) -> Result<()> {
         let finish = self.inner.db.run_idempotent(async |tx| {
             let now = match read_counters(tx, due.mailbox).await {
@@ -116,7 +119,7 @@ impl MailStore {
         finish.await
     }
 
-    /// Makes a mailbox due the next day instead.
+    /// Postpones the indexing of a mailbox to the next day.
     pub async fn postpone_indexing(&self, due: &DueMailbox) -> Result<()> {
         let postpone = self.inner.db.run_idempotent(async |tx| {
             let tomorrow = tx.now().await?.day() + 1;
@@ -127,8 +130,8 @@ impl MailStore {
         postpone.await
     }
 
-    /// Lists all mailboxes as due, unless that was already done for this version of the text. This is needed
-    /// after an upgrade, when existing mail is either not indexed or indexed by another version.
+    /// Lists all mailboxes as due, unless that was already done for this version of the text extraction. This
+    /// is needed after an upgrade, when existing mail is either not indexed or indexed by another version.
     pub async fn schedule_existing_mail(&self, text_version: u8) -> Result<()> {
         let done = self.inner.db.begin().get_snapshot(&records::scheduled()).await?;
         let done = done.map(|value| ScheduledRecord::decode(&value)).transpose()?;
@@ -143,8 +146,8 @@ impl MailStore {
         finish.await
     }
 
-    /// Removes the search index of an account, or of all, and lists the mailboxes to be indexed anew. Until then
-    /// their messages are searched directly.
+    /// Removes the search index of an account, or of all accounts, and lists the mailboxes as due for
+    /// indexing. Until they are indexed again, their messages are searched directly.
     pub async fn rebuild_index(&self, account: Option<AccountId>) -> Result<()> {
         let (parts, counters) = match account {
             Some(account) => {

@@ -34,13 +34,13 @@ pub struct TextQuery {
 pub struct IndexAnswer {
     /// The messages that the index covers. All others must be searched directly.
     pub covered: UidSet,
-    /// For each query the covered messages that match.
+    /// For each query, the covered messages that match it.
     pub matches: Vec<UidSet>,
 }
 
 impl MailStore {
     /// Looks up texts in the `wanted` messages of a mailbox. The messages of a part that cannot be read are
-    /// reported as not covered. A damaged or missing part is removed, so that it is written again.
+    /// reported as not covered. A damaged or missing part is removed, so that its messages are indexed again.
     pub async fn search_index(
         &self,
         mailbox: MailboxKey,
@@ -114,7 +114,7 @@ impl MailStore {
         Ok((table, matches))
     }
 
-    /// Adds the messages with the needle in their text to `found`.
+    /// Adds to `found` the messages that contain the needle in their text.
     async fn verify(
         &self,
         part: &IndexPart,

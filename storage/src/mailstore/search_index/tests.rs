@@ -1,4 +1,4 @@
-//! The word table finds what a plain search of the same texts finds.
+//! Tests that the word table finds the same messages as a plain search of the same texts.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use super::pattern::SearchPattern;
 use super::word_table::WordTable;
 use crate::types::Uid;
 
-/// Texts with repeated words, long words, several scripts, and lines that end in LF.
+/// Texts with repeated words, long words, several writing systems, and lines that end in LF.
 fn text() -> impl Strategy<Value = String> {
     let pieces = vec![
         "a",

@@ -82,7 +82,7 @@ pub(super) struct IndexedMessage {
     pub(super) body_octets: u32,
 }
 
-/// Messages with all terms of a pattern, by the section that has them.
+/// The messages that contain all terms of a pattern, grouped by the section that contains the terms.
 pub(in crate::mailstore) struct Candidates {
     pub(super) in_header: DocSet,
     pub(super) in_body: DocSet,
@@ -133,7 +133,7 @@ impl WordTable {
         self.words.len() + self.postings.len() + lists + self.messages.len() * size_of::<IndexedMessage>()
     }
 
-    /// Returns the messages that have all terms of the pattern in one section.
+    /// Returns the messages in which a single section contains all terms of the pattern.
     pub(in crate::mailstore) fn find(&self, pattern: &SearchPattern) -> Result<Candidates> {
         let count = self.messages.len();
         let mut found = Candidates { in_header: DocSet::all(count), in_body: DocSet::all(count) };

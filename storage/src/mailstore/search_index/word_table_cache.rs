@@ -11,7 +11,7 @@ use crate::limits::INDEX_LOADS_CONCURRENCY;
 use crate::metrics::CacheRequests;
 use crate::types::BodyId;
 
-/// Word tables by the body that contains them.
+/// Word tables, keyed by the id of the body that contains them.
 pub(in crate::mailstore) struct WordTableCache {
     tables: Cache<BodyId, Arc<WordTable>>,
     requests: CacheRequests,
@@ -20,7 +20,7 @@ pub(in crate::mailstore) struct WordTableCache {
 }
 
 impl WordTableCache {
-    /// Creates a cache for at most this many octets.
+    /// Creates a cache that holds at most `octets` octets.
     pub(in crate::mailstore) fn new(octets: u64) -> Self {
         let weigh =
             |_: &BodyId, table: &Arc<WordTable>| u32::try_from(table.memory_octets()).unwrap_or(u32::MAX);
@@ -39,7 +39,7 @@ impl WordTableCache {
             return Ok(table);
         }
         let _permit = self.loads.acquire().await.map_err(std::io::Error::other)?;
-        // Another search may have opened it meanwhile.
+        // Another search may have opened the table meanwhile.
         if let Some(table) = self.tables.get(&id) {
             return Ok(table);
         }

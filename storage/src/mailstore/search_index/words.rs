@@ -1,5 +1,6 @@
-//! Divides a text into words. A needle is divided in the same way, and looked up among them. The choice of
-//! which characters count as letters affects only the size of the index, never the matches.
+//! Divides a text into words. A needle is divided in the same way, and its words are looked up among the
+//! words of the text. The choice of which characters count as letters affects only the size of the index,
+//! never the matches.
 
 use std::ops::Range;
 
@@ -12,7 +13,8 @@ pub(super) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
 /// A run of characters of one kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct WordRun {
-    /// Whether the script puts no spaces between words. Such runs are stored as overlapping pairs.
+    /// Whether the run's writing system puts no spaces between words. Such runs are stored as overlapping
+    /// pairs.
     pub(super) is_unspaced: bool,
     pub(super) range: Range<usize>,
 }
@@ -40,7 +42,7 @@ fn kind(character: char) -> Kind {
     }
 }
 
-/// Returns the runs of a text, without what separates them.
+/// Returns the runs of a text, without the separators between them.
 pub(super) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
     let mut characters = text.char_indices().map(|(at, character)| (at, kind(character))).peekable();
     std::iter::from_fn(move || {
@@ -51,7 +53,7 @@ pub(super) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
     })
 }
 
-/// Passes each word of a text to `each`, repeated ones too.
+/// Passes each word of a text to `each`, including repeated words.
 pub(super) fn words<'t>(text: &'t str, mut each: impl FnMut(&'t str)) {
     for run in runs(text) {
         let word = &text[run.range];

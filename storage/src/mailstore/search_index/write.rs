@@ -1,4 +1,4 @@
-//! Writes parts of the search index, replaces and removes them.
+//! Writes, replaces and removes parts of the search index.
 
 use std::ops::RangeInclusive;
 
@@ -59,8 +59,8 @@ impl IndexPartWriter {
         self.table.messages()
     }
 
-    /// Makes the part cover these UIDs, in place of the `replaced` parts. `Invalid` if another node has changed
-    /// the mailbox's index meanwhile; `NotFound` if the mailbox was deleted.
+    /// Commits the part as the index of `uids`, in place of the `replaced` parts. `Invalid` if another node
+    /// has changed the mailbox's index meanwhile; `NotFound` if the mailbox was deleted.
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
         let (messages, text_octets) = (self.table.messages(), self.table.text_octets());
         let table =
@@ -110,7 +110,8 @@ fn changed() -> Error {
     Error::Invalid("another node has changed the search index of the mailbox".into())
 }
 
-/// Fails with `NotFound` if the mailbox or its account was deleted, also if that happens before the commit.
+/// Fails with `NotFound` if the mailbox or its account was deleted. A deletion between this check and the
+/// commit makes the commit fail too.
 async fn check_mailbox(tx: &mut Transaction, mailbox: MailboxKey) -> Result<()> {
     read_account(tx, mailbox.account).await?;
     let value = tx.get(&keys::mailbox(mailbox)).await?;
@@ -144,8 +145,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Starts writing a part that covers UIDs from `first` on. `text_version` is the version of the function that returns the texts.
-    /// Errors as for [`Self::check_index_writable`].
+    /// Starts writing a part that covers UIDs from `first` on. `text_version` is the version of the function
+    /// that extracts the texts. Fails with the same errors as [`Self::check_index_writable`].
     pub async fn write_index_part(
         &self,
         mailbox: MailboxKey,

@@ -11,7 +11,7 @@ use crate::mailstore::MailboxName;
 use crate::mailstore::records::keys;
 use crate::types::{AccountId, MailboxId};
 
-/// A user in relation to the owner of mailboxes.
+/// A user, and whether that user is in the same domain as the owner of the mailboxes.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::mailstore) struct User {
     pub(in crate::mailstore) account: AccountId,
@@ -45,8 +45,8 @@ impl AccountRights {
         Ok(Self { whole_account, by_name: with_list.collect() })
     }
 
-    /// Returns the rights on the mailbox with that name. For one that does not exist, these are the rights that it
-    /// would inherit.
+    /// Returns the rights on the mailbox with that name. If the mailbox does not exist, returns the rights
+    /// that it would inherit.
     pub(in crate::mailstore) fn on(&self, name: &MailboxName) -> Rights {
         let mut next = Some(name.clone());
         while let Some(name) = next {

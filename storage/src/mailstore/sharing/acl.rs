@@ -9,7 +9,7 @@ use crate::limits::ACL_ENTRIES;
 use crate::types::AccountId;
 use crate::{Error, Result};
 
-/// Users that an entry names.
+/// The user or users to which an entry applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Grantee {
     /// One account. It is named by its id because an id, unlike an address, is never reused after the account
@@ -22,9 +22,9 @@ pub enum Grantee {
 /// An entry of an access control list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AclEntry {
-    /// User that it names.
+    /// The user or users to which the entry applies.
     pub grantee: Grantee,
-    /// Whether it takes the rights away that other entries grant.
+    /// Whether the entry is negative: it withdraws these rights even if other entries grant them.
     pub is_negative: bool,
     /// The rights.
     pub rights: Rights,
@@ -41,7 +41,7 @@ pub enum RightsChange {
     Replace(Rights),
 }
 
-/// An access control list. With an empty one only the owner has rights.
+/// An access control list. If the list is empty, only the owner has rights.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Acl(Vec<AclEntry>);
 
@@ -51,7 +51,8 @@ impl Acl {
         &self.0
     }
 
-    /// Returns the rights of an account: all that are granted to it, without those that are taken away.
+    /// Returns the rights of an account: the rights that entries grant to it, minus the rights that negative
+    /// entries withdraw.
     pub(in crate::mailstore) fn rights_of(&self, account: AccountId, is_in_domain: bool) -> Rights {
         let applies = |entry: &&AclEntry| match entry.grantee {
             Grantee::Account(id) => id == account,
@@ -64,7 +65,7 @@ impl Acl {
         sum(false).minus(sum(true))
     }
 
-    /// Changes an entry, or adds it. `TooLarge` if there would be too many.
+    /// Changes an entry, or adds it. `TooLarge` if there would be too many entries.
     pub(in crate::mailstore) fn change(
         &mut self,
         (grantee, is_negative): (Grantee, bool),
@@ -98,7 +99,7 @@ impl Acl {
 /// `L acct 0 mailbox`: an access control list.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct AclRecord {
-    /// Users that each entry names, whether it is negative, and the bits of its rights.
+    /// For each entry: the grantee, whether the entry is negative, and the bits of its rights.
     entries: Vec<(Grantee, bool, u16)>,
 }
 

@@ -1,4 +1,5 @@
-//! Reads and writes access control lists within a transaction, with the index of the users that they name.
+//! Reads and writes access control lists within a transaction, and maintains the index of the users that they
+//! name.
 
 use bytes::Bytes;
 
@@ -25,7 +26,8 @@ pub(in crate::mailstore) async fn own_acl(tx: &mut Transaction, mailbox: Mailbox
     value.map(|value| AclRecord::decode(&value).map(Acl::from)).transpose()
 }
 
-/// Returns the list of the mailbox with that name, or of its nearest superior with one. The mailbox need not exist.
+/// Returns the list of the mailbox with that name, or of its nearest superior that has a list. The mailbox
+/// need not exist.
 pub(in crate::mailstore) async fn effective_acl(
     tx: &mut Transaction,
     account: AccountId,
@@ -46,7 +48,7 @@ pub(in crate::mailstore) async fn effective_acl(
 }
 
 /// Replaces the list of a mailbox; `None` removes it. `domain` is the owner's domain. `TooLarge` if the list
-/// adds a user that too many lists name already.
+/// adds a user that is already named in too many other lists.
 pub(in crate::mailstore) async fn write_acl(
     tx: &mut Transaction,
     domain: DomainId,

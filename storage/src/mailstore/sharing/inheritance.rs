@@ -30,7 +30,7 @@ pub(in crate::mailstore) async fn keep_rights_in_rename(
     keep_rights_below(tx, domain, (mailbox.account, to), &target.acl).await
 }
 
-/// To be called before a mailbox is deleted. Removes its list.
+/// To be called before a mailbox is deleted. Removes the mailbox's access control list.
 pub(in crate::mailstore) async fn keep_rights_in_deletion(
     tx: &mut Transaction,
     domain: DomainId,
@@ -51,7 +51,7 @@ async fn keep_rights_below(
 ) -> Result<()> {
     let mut inferiors = subtree(tx, account, name).await?;
     inferiors.retain(|(_, record)| record.name != *name);
-    // Superiors come first.
+    // Sort so that superiors come before their inferiors.
     inferiors.sort_unstable_by(|(_, one), (_, other)| one.name.cmp(&other.name));
     let mut with_list: HashSet<MailboxName> = HashSet::new();
     for (id, record) in inferiors {

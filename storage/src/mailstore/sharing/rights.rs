@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::Error;
 use crate::types::{FlagMask, SystemFlag, SystemFlags};
 
-/// A set of rights. Its text has a letter for each.
+/// A set of rights. Its text form has one letter for each right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Rights(u16);
@@ -22,13 +22,13 @@ impl Rights {
     pub const READ: Self = Self(1 << 1);
     /// `s`: change `\Seen`.
     pub const SEEN: Self = Self(1 << 2);
-    /// `w`: change the other flags, except `\Deleted`.
+    /// `w`: change all flags except `\Seen` and `\Deleted`.
     pub const WRITE: Self = Self(1 << 3);
     /// `i`: add messages.
     pub const INSERT: Self = Self(1 << 4);
     /// `p`: send mail in the name of a team.
     pub const POST: Self = Self(1 << 5);
-    /// `k`: create mailboxes below.
+    /// `k`: create mailboxes below this mailbox.
     pub const CREATE: Self = Self(1 << 6);
     /// `x`: delete or rename the mailbox.
     pub const DELETE_MAILBOX: Self = Self(1 << 7);

@@ -11,8 +11,8 @@ use crate::types::{Flags, SystemFlag};
 /// Smaller chunks are merged with a neighbour when a snapshot is written.
 const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 
-/// A chunk keeps its runs if they contain at least this many messages on average. They then add at most an
-/// eighth to its memory.
+/// A chunk keeps its runs if they contain at least this many messages on average. The runs then add at most
+/// an eighth to the chunk's memory.
 const LONG_RUN_MESSAGES: usize = 16;
 
 /// Messages in order of UID, as columns of equal length.
@@ -65,13 +65,13 @@ impl Columns {
     }
 
     fn count(&self, table: &FlagSetTable, wanted: impl Fn(&Flags) -> bool) -> u32 {
-        // Neighbours mostly have equal flags, so each run needs only one look-up.
+        // Neighbouring messages mostly have equal flags, so look the flags up only once per run.
         let runs = self.flags.chunk_by(|one, other| one == other);
         runs.filter(|run| wanted(table.set(run[0]))).map(|run| run.len() as u32).sum()
     }
 }
 
-/// Some messages of a snapshot. Never empty within a snapshot.
+/// Consecutive messages of a snapshot. A snapshot never contains an empty chunk.
 #[derive(Debug)]
 pub(in crate::mailstore) struct Chunk {
     /// If not set, it is computed from `runs` on first use, because opening a mailbox needs only the totals
@@ -156,7 +156,7 @@ pub(in crate::mailstore) struct RunWriter {
 }
 
 impl RunWriter {
-    /// Appends messages with higher UIDs than all before.
+    /// Appends messages. Their UIDs must be higher than all UIDs appended before.
     pub(in crate::mailstore) fn push(&mut self, run: Run, table: &FlagSetTable) {
         let mut rest = Some(run);
         while let Some(run) = rest {
@@ -224,12 +224,12 @@ impl<'a> ChunkWriter<'a> {
         self.chunks.push(Arc::clone(chunk));
     }
 
-    // Copies a chunk's messages, which must fit.
+    // Copies a chunk's messages, which must fit into the open chunk.
     fn copy(&mut self, chunk: &Chunk) {
         self.open.extend(chunk.columns(), 0, chunk.len());
     }
 
-    /// Continues the last chunk if it is not full.
+    /// Reopens the last chunk if it is not full, so that further messages are appended to it.
     pub(in crate::mailstore) fn reopen_last(&mut self) {
         if self.open.len() == 0
             && let Some(chunk) = self.chunks.pop_if(|chunk| chunk.len() < SNAPSHOT_CHUNK_MESSAGES)

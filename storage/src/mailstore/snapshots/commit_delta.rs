@@ -12,7 +12,7 @@ use crate::types::{MailboxKey, ModSeq};
 #[derive(Debug, Clone)]
 pub(in crate::mailstore) struct CommitDelta {
     pub(in crate::mailstore) mailbox: MailboxKey,
-    // HIGHESTMODSEQ before the commit, and after it.
+    // `from` is the HIGHESTMODSEQ before the commit. `to` is the HIGHESTMODSEQ after it.
     pub(in crate::mailstore) from: ModSeq,
     pub(in crate::mailstore) to: ModSeq,
     pub(in crate::mailstore) uid_validity: u32,

@@ -9,17 +9,17 @@ use super::flag_sets::{FlagSetId, FlagSetTable};
 use super::snapshot::Snapshot;
 use crate::types::{Uid, UidSet};
 
-/// Differences between an older snapshot and a newer one. To be reported in this order: expunges, number of
-/// messages, flags.
+/// Differences between an older snapshot and a newer one. They must be reported to the client in this order:
+/// expunges, number of messages, flags.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SnapshotDiff {
-    /// Sequence numbers in the older snapshot, descending, so that each is still valid when reported one by
-    /// one.
+    /// Sequence numbers of the expunged messages in the older snapshot. They descend, so that each number is
+    /// still valid when the expunges are reported one by one.
     pub expunged: Vec<u32>,
-    /// UIDs of the same messages.
+    /// UIDs of the expunged messages.
     pub expunged_uids: UidSet,
-    /// Sequence numbers in the newer snapshot, ascending, of messages that both contain with different
-    /// MODSEQs.
+    /// Messages that are in both snapshots but with different MODSEQs, as ascending sequence numbers in the
+    /// newer snapshot.
     pub flags: Vec<u32>,
     /// Number of messages that only the newer snapshot has.
     pub added: u32,
@@ -61,9 +61,9 @@ impl EntryAt<'_> {
 
 /// One step in the merge of two snapshots.
 enum MergeItem<'a> {
-    // A chunk that is the same in both.
+    // A chunk that is the same in both snapshots.
     Shared(&'a Arc<Chunk>),
-    // In both: the older entry and the newer one.
+    // A message that is in both snapshots: its older entry and its newer entry.
     Both(EntryAt<'a>, EntryAt<'a>),
     OnlyOlder(EntryAt<'a>),
     OnlyNewer(EntryAt<'a>),

@@ -1,4 +1,5 @@
-//! Flag sets of a mailbox in memory. Each is kept once, so that a message carries only its number.
+//! Flag sets of a mailbox in memory. Each distinct set is kept once, so that a message stores only the number
+//! of its set.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -6,11 +7,12 @@ use std::sync::Arc;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::types::Flags;
 
-/// Number of a flag set of one mailbox. Valid only in its snapshot: a later one may number the sets anew.
+/// Number of a flag set of one mailbox. It is valid only within its snapshot, because a later snapshot may
+/// renumber the sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FlagSetId(pub u32);
 
-/// All flag sets that a view has seen. Only grows, until it is rebuilt without the unused ones.
+/// All flag sets that a view has seen. The table only grows, until it is rebuilt without the unused sets.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FlagSetTable {
     sets: Vec<Arc<Flags>>,
@@ -27,7 +29,7 @@ impl FlagSetTable {
         self.sets.len()
     }
 
-    /// Number of keywords in all sets together: most of the table's memory.
+    /// Returns the number of keywords in all sets together. Keywords account for most of the table's memory.
     pub(crate) fn keywords(&self) -> u64 {
         self.keywords
     }

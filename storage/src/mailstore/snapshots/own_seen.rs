@@ -1,5 +1,5 @@
-//! Derives a user's snapshots of a mailbox from the common ones: `\Seen` is the user's own, and its changes count
-//! towards the MODSEQ of a message.
+//! Derives a user's snapshots of a mailbox from the snapshots that all users share. The user's own `\Seen`
+//! flag replaces the common flag, and changes to the user's flag raise the MODSEQ of the message.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(in crate::mailstore) fn with_seen(flags: &StoredFlags, seen: bool) -> Stored
     StoredFlags { system, keywords: flags.keywords.clone() }
 }
 
-/// What a user has seen in a mailbox, and the chunks derived from it.
+/// What a user has seen in a mailbox, and the chunks that were derived from this state.
 #[derive(Debug, Default)]
 pub(in crate::mailstore) struct SeenOverlay {
     blocks: BTreeMap<u32, SeenBlock>,
@@ -66,7 +66,7 @@ impl SeenOverlay {
 
     fn derive(&mut self, chunk: &Chunk, common: &Snapshot) -> Chunk {
         let mut columns = Columns::with_capacity(chunk.len());
-        // Neighbours mostly have equal flags, so each run needs only one look-up.
+        // Neighbouring messages mostly have equal flags, so look the flags up only once per run.
         let mut last: Option<((FlagSetId, bool), FlagSetId)> = None;
         for (at, uid) in chunk.columns().uids.iter().enumerate() {
             let (seen, modseq) =

@@ -1,4 +1,5 @@
-//! Runs of messages that differ only by constant steps, as checkpoints store them.
+//! Runs of messages in which UID and MODSEQ advance by constant steps. Checkpoints store messages in this
+//! form.
 
 use super::flag_sets::FlagSetId;
 
@@ -16,7 +17,7 @@ pub(in crate::mailstore) struct Run {
 }
 
 impl Run {
-    /// Returns the run of one message.
+    /// Returns a run that consists of a single message.
     pub(in crate::mailstore) fn single(uid: u32, modseq: u64, flags: FlagSetId) -> Self {
         Self { uid, modseq, length: 1, step: 0, flags }
     }

@@ -10,7 +10,7 @@ use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::loss_epoch::reliable_since;
 use crate::types::{Flags, Keyword, ModSeq, SystemFlag, Uid, UidSet};
 
-/// New flags, or the expunge, of a range of UIDs.
+/// A change to a range of UIDs: the messages got new flags or were expunged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mailstore) struct RangeEdit {
     pub(in crate::mailstore) first: u32,
@@ -20,10 +20,10 @@ pub(in crate::mailstore) struct RangeEdit {
     pub(in crate::mailstore) flags: Option<FlagSetId>,
 }
 
-/// All that differs between a snapshot and the next one.
+/// All differences between a snapshot and the next one.
 #[derive(Debug)]
 pub(in crate::mailstore) struct SnapshotUpdate {
-    /// Ascending and disjoint.
+    /// The edited ranges, ascending and disjoint.
     pub(in crate::mailstore) edits: Vec<RangeEdit>,
     /// Contains the flag sets of all edits and all messages.
     pub(in crate::mailstore) table: Arc<FlagSetTable>,
@@ -52,9 +52,10 @@ pub struct MessageEntry<'a> {
 pub struct Snapshot {
     /// The mailbox's UIDVALIDITY.
     pub uid_validity: u32,
-    /// Greater than every UID in the snapshot.
+    /// UIDNEXT, which is greater than every UID in the snapshot.
     pub uid_next: u32,
-    /// At least the MODSEQ of every message, and of every expunge that the snapshot includes.
+    /// HIGHESTMODSEQ, which is at least the MODSEQ of every message and of every expunge that the snapshot
+    /// includes.
     pub highest_modseq: ModSeq,
     pub(in crate::mailstore) table: Arc<FlagSetTable>,
     pub(in crate::mailstore) keywords: Arc<KeywordTable>,
@@ -195,7 +196,8 @@ impl Snapshot {
         Some((chunk, (before - self.starts[chunk]) as usize))
     }
 
-    // Position of the first message with at least this UID; after the last chunk if there is none.
+    // Returns the position of the first message with at least this UID, or the position after the last chunk
+    // if there is no such message.
     fn position_from_uid(&self, uid: u32) -> (usize, usize) {
         let chunk = self.chunks.partition_point(|chunk| chunk.last_uid() < uid);
         let at = self
@@ -249,7 +251,7 @@ impl Snapshot {
         })
     }
 
-    /// Returns the UIDs of the set that no message has.
+    /// Returns the UIDs in `set` that belong to no message of this snapshot.
     pub fn missing(&self, set: &UidSet) -> UidSet {
         let mut missing = UidSet::new();
         for range in set.ranges() {
@@ -269,14 +271,15 @@ impl Snapshot {
         missing
     }
 
-    /// Returns the MODSEQ to use if a client names `since`: `since` itself, or 0 if data was lost after it,
-    /// because the client may have seen changes that no longer exist (`docs/decisions/0015`).
+    /// Returns the MODSEQ to use when a client asks for the changes after `since`. The result is `since`
+    /// itself, or 0 if data was lost after `since`, because the client may have seen changes that no longer
+    /// exist (`docs/decisions/0015`).
     pub fn certain(&self, since: ModSeq) -> ModSeq {
         reliable_since(since, self.highest_modseq)
     }
 
-    /// Returns the messages changed after `since`, ascending; all messages if data was lost after it. Skips
-    /// chunks without changes.
+    /// Returns the messages changed after `since`, in ascending order. If data was lost after `since`,
+    /// returns all messages. Skips chunks without changes.
     pub fn changed_since(&self, since: ModSeq) -> impl Iterator<Item = MessageEntry<'_>> {
         let since = self.certain(since);
         let changed = move |index: &usize| self.chunks[*index].highest_modseq > since.0;
@@ -287,7 +290,7 @@ impl Snapshot {
     }
 }
 
-// Writes the chunk's messages with the edits applied. Edits beyond the chunk are left for the next one.
+// Writes the chunk's messages with the edits applied. Edits beyond the chunk are left for the next chunk.
 fn edit_chunk(chunk: &Chunk, mut edits: &[RangeEdit], writer: &mut ChunkWriter<'_>) {
     let columns = chunk.columns();
     for at in 0..chunk.len() {

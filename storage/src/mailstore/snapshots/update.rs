@@ -11,7 +11,7 @@ use crate::mailstore::records::change_log::RangeChange;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::types::ModSeq;
 
-// A table is rebuilt when it has more than two flag sets per message plus this many.
+// A table is rebuilt when its number of flag sets exceeds twice the number of messages plus this constant.
 const SPARE_FLAG_SETS: usize = 1024;
 
 /// Changes with the MODSEQ of their commit, ascending.
@@ -25,7 +25,7 @@ pub(in crate::mailstore) fn apply_commit(snapshot: &Snapshot, push: CommitDelta)
     Arc::new(replay(snapshot, &changes, keywords, push.uid_next, modseq))
 }
 
-/// Applies all of `changes`. Those that the snapshot already includes do no harm.
+/// Applies all of `changes`. It is harmless if the snapshot already includes some of the changes.
 pub(in crate::mailstore) fn replay(
     snapshot: &Snapshot,
     changes: &Changes,
@@ -50,9 +50,9 @@ pub(in crate::mailstore) fn replay(
     with_compact_table(next)
 }
 
-// Merges successive edits into disjoint ones, ascending, with the same result.
+// Merges successive edits into disjoint, ascending edits that have the same effect.
 fn merge_edits(edits: impl Iterator<Item = RangeEdit>) -> Vec<RangeEdit> {
-    // By first UID; always disjoint.
+    // The merged edits, keyed by their first UID. They are always disjoint.
     let mut standing = BTreeMap::<u32, RangeEdit>::new();
     for edit in edits {
         while let Some((_, old)) = standing.range(..=edit.last).next_back()

@@ -1,4 +1,4 @@
-//! Recovery after data loss: no id is assigned twice, and lost changes are not relied on.
+//! Recovery after data loss: no id is assigned twice, and clients are not left relying on lost changes.
 
 use super::*;
 use crate::kv::data_loss;

@@ -1,4 +1,5 @@
-//! Checkpoints: mailboxes open from them after any kind of change, and counters take precedence over them.
+//! Checkpoints: a mailbox opens correctly from its checkpoint after any kind of change, and the counters take
+//! precedence over a checkpoint.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -77,7 +78,7 @@ async fn corrupt_checkpoint_is_ignored() {
         assert!(house.outlined(house.inbox).await.is_some());
         house.write(key.clone(), value).await;
         assert_eq!(house.opened_cold().await, expected);
-        // The value of another block: well-formed, but wrong here.
+        // Store the value of another block, which is well-formed but wrong under this key.
         let other = house.db.begin().get(&part(0)).await.expect("reads");
         house.write(part(3), other).await;
         assert_eq!(house.opened_cold().await, expected);

@@ -31,7 +31,7 @@ async fn keywords_per_message_are_limited() {
     house.check().await;
 }
 
-/// A round trip of 20 ms to the voters, as from another region.
+/// Each round trip to the voters takes 20 ms, as it would from another region.
 #[tokio::test]
 async fn distant_node_changes_and_copies_scattered_messages() {
     const MESSAGES: u32 = 600;
@@ -257,7 +257,7 @@ async fn remote_view_catches_up_from_change_log() {
     let after = view.refresh().await.expect("reads");
     let changes = before.diff(&after);
     assert_eq!((changes.expunged, changes.flags, changes.added), (vec![6], vec![5], 1));
-    // Only changed chunks were read; those in between are shared.
+    // Only the changed chunks were read. The unchanged chunks are shared with the earlier snapshot.
     assert!(after.chunks.iter().any(|chunk| before.chunks.iter().any(|known| Arc::ptr_eq(chunk, known))));
     let own = house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot();
     assert_eq!(flat(&after), flat(&own));
@@ -283,7 +283,7 @@ async fn open_view_knows_keywords_of_failed_commands() {
     let change = FlagChange::Add(flags.clone());
     let none = house.store.store_flags(ACCOUNT, house.inbox, &uids(&[1]), &change, None).await;
     assert_eq!(none.expect("stores"), StoreFlagsResult::default());
-    // A bulk insert that was rolled back after it had added the keyword.
+    // Simulate a bulk insert that was rolled back after it had added the keyword.
     let filling = house.db.run(async |tx| {
         let mut keywords = crate::mailstore::write::mailbox_edit::KeywordTableEdit::default();
         keywords.store(tx, mailbox_key(house.inbox), &flags).await?;

@@ -29,7 +29,7 @@ async fn deliver_many(house: &Fixture, store: &MailStore, number: usize) -> Vec<
 }
 
 async fn run(house: Fixture) {
-    // The second node causes real conflicts, because the two do not share mailbox locks.
+    // The second node causes real conflicts, because the two nodes do not share mailbox locks.
     let other = house.other_node();
     let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
     let mut newest = view.subscribe();

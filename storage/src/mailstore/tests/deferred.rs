@@ -192,7 +192,7 @@ async fn purges_do_not_delay_other_tasks() {
     tasks.wait().await;
 }
 
-/// A program can create and delete this many mailboxes within the retention time.
+/// A mail client can create and delete this many mailboxes within the retention time.
 #[tokio::test]
 async fn account_with_many_mailboxes_is_deleted() {
     let house = Fixture::on_disk().await;
@@ -260,7 +260,7 @@ async fn abandoned_bulk_insert_is_rolled_back() {
     house.check().await;
 }
 
-/// Senders keep their mail while the error is temporary.
+/// The error is temporary, so senders keep their mail and retry.
 #[tokio::test]
 async fn mailbox_without_uids_refuses_mail_for_now() {
     let house = Fixture::new().await;

@@ -99,7 +99,7 @@ async fn mailboxes_and_subscriptions_are_limited() {
     use crate::limits::{MAILBOX_NAME_LEVELS, MAILBOXES_PER_ACCOUNT, SUBSCRIPTIONS_PER_ACCOUNT};
 
     let house = Fixture::new().await;
-    // Each name creates its superiors.
+    // Creating each of these mailboxes also creates its superiors.
     let deepest = |number: usize| named(&format!("{number}{}", "/x".repeat(MAILBOX_NAME_LEVELS - 1)));
     let mut made = 0;
     let refused = loop {
@@ -161,7 +161,7 @@ async fn delivery_to_missing_junk_mailbox_creates_it() {
     let created = junk().await;
     let found = house.store.mailbox(ACCOUNT, &named("Junk")).await.expect("is there");
     assert_eq!((found.id, found.special_use, found.subscribed), (created, Some(SpecialUse::Junk), true));
-    // A mailbox of that name without the special use serves as well.
+    // A mailbox with the standard name is used even if it lacks the special use.
     house.store.delete_mailbox(ACCOUNT, &named("Junk")).await.expect("deletes");
     let own = house.store.create_mailbox(ACCOUNT, &named("Junk"), None).await.expect("creates");
     assert_eq!(junk().await, own.id);

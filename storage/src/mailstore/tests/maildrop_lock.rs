@@ -1,4 +1,4 @@
-//! Tests of the lock of a maildrop.
+//! Tests of maildrop locks.
 
 use tokio::time::Instant;
 

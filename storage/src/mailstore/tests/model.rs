@@ -26,14 +26,15 @@ pub(super) struct Naive {
 
 pub(super) type Mailboxes = [Naive; 3];
 
-/// The mailbox that is deleted and created again.
+/// Index of the mailbox that is deleted and created again.
 pub(super) const LAST: usize = 2;
 
 /// Octets of a summary that makes [`LARGE`] messages too large for one transaction.
 pub(super) const LARGE_SUMMARY_OCTETS: usize = 60_000;
 pub(super) const LARGE: usize = SINGLE_COMMIT_OCTETS / LARGE_SUMMARY_OCTETS + 5;
 
-// `room` is the remaining quota in octets. A set of messages is a first UID and the number of further ones.
+// `room` is the remaining quota in octets. `set` is the first UID of a range and the number of UIDs that
+// follow it.
 #[derive(Debug, Clone)]
 pub(super) enum Command {
     Deliver { room: Option<u64> },
@@ -110,7 +111,7 @@ fn given() -> impl Strategy<Value = Given> {
     (command(), any::<bool>())
 }
 
-/// APPEND and COPY of so many octets that they need a bulk insert.
+/// Generates APPEND and COPY commands that are so large that they need a bulk insert.
 fn large() -> impl Strategy<Value = Given> {
     let (mailbox, room) = (0usize..3, prop::option::weighted(0.2, 0u64..4_000));
     let command = prop_oneof![
@@ -151,7 +152,7 @@ pub(super) fn large_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-// Three keywords and the five system flags.
+// Converts bits into flags, chosen from three keywords and the five system flags.
 pub(super) fn flags_of(bits: u8) -> Flags {
     let keywords = (5..8).filter(|bit| bits & (1 << bit) != 0);
     let keywords = keywords.map(|bit| format!("$Key{bit}").parse().expect("an atom"));
@@ -181,7 +182,8 @@ impl Command {
         self
     }
 
-    /// Returns the MODSEQ for UNCHANGEDSINCE: that of a message that the client knows, or of the mailbox.
+    /// Returns the MODSEQ for UNCHANGEDSINCE: either the MODSEQ of a message that the client knows, or the
+    /// mailbox's HIGHESTMODSEQ.
     pub(super) fn since(&self, seen: &Mailboxes) -> Option<u64> {
         let Self::Store { mailbox, unchanged, .. } = self else { return None };
         let version = |uid| seen[*mailbox].messages.get(&uid).map(|kept| kept.modseq);
@@ -246,7 +248,7 @@ impl Naive {
         changed
     }
 
-    /// Whether both are the same except for MODSEQs, which the store chooses.
+    /// Whether the two values are equal except for MODSEQs, which the store chooses.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let flat = |naive: &Self| -> Vec<_> {
             naive.messages.iter().map(|(uid, kept)| (*uid, kept.flags.clone(), kept.size)).collect()
@@ -320,9 +322,9 @@ pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usiz
     first.map(|first| (to, *first))
 }
 
-/// Applies a COPY by bulk insert, which reads its messages in batches. For each message it may or may not
-/// have seen the changes of a concurrent command: `early` is the state before that command, `late` the one
-/// after it.
+/// Applies a COPY by bulk insert, which reads its messages in batches. For each message the COPY may or may
+/// not have seen the changes of a concurrent command: `early` is the state before that command, `late` the
+/// state after it.
 pub(super) fn copied_between(
     mailboxes: &mut Mailboxes,
     done: &Done,

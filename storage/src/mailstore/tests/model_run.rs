@@ -27,8 +27,8 @@ struct Run {
 }
 
 const TEXT: &str = "a message of the model";
-// Maximum number of turns that other tasks get during one engine call, and the percentage of commits with
-// unknown outcome.
+// `TURNS` is the maximum number of yields during one engine call. `DOUBTFUL` is the percentage of commits
+// with unknown outcome.
 const TURNS: u32 = 3;
 const DOUBTFUL: u32 = 15;
 
@@ -165,7 +165,8 @@ impl Run {
         }
     }
 
-    /// Checks that mailboxes and results match the commands applied to the model in one order or the other.
+    /// Checks that the mailboxes and the results match the model after the commands are applied to it in
+    /// either of the possible orders.
     async fn settle(&mut self, done: &[Done]) {
         let found = self.look().await;
         let (forth, back): (Vec<_>, Vec<_>) = (done.iter().collect(), done.iter().rev().collect());
@@ -233,8 +234,8 @@ impl Run {
         mailboxes
     }
 
-    /// Checks that a client can update an old state from the expunged and changed messages since then (RFC
-    /// 7162 §3.2.5).
+    /// Checks that a client can update an old state from the lists of messages that were expunged or changed
+    /// since that state (RFC 7162 §3.2.5).
     async fn come_back(&self, mailbox: usize, ago: usize) {
         let past = &self.past[mailbox];
         let known = &past[past.len().saturating_sub(1 + ago)];
@@ -252,7 +253,7 @@ impl Run {
     }
 
     /// Checks that the counters match the records, and that only existing messages hold bodies once all
-    /// deleted ones are purged.
+    /// deleted messages are purged.
     async fn end(self) {
         self.house.check().await;
         // Messages that the first round deletes are purged on a later day.
@@ -267,7 +268,8 @@ impl Run {
     }
 }
 
-/// Checks that each change gets a higher MODSEQ than all before, and that unchanged messages keep theirs.
+/// Checks that each change gets a higher MODSEQ than all earlier changes, and that unchanged messages keep
+/// their MODSEQ.
 fn check_versions(before: &Naive, now: &Naive, alone: bool) {
     let is_changed = !before.is_like(now);
     assert!(now.highest_modseq >= before.highest_modseq + u64::from(is_changed), "{before:?}, {now:?}");

@@ -1,5 +1,5 @@
-//! `\Seen` of each user: the owner and two others change a mailbox on two nodes. Clients that synchronize by
-//! MODSEQ must end up with the same state as a naive model.
+//! Per-user `\Seen` flags: the owner and two other users change a mailbox on two nodes. Clients that
+//! synchronize by MODSEQ must end up with the same state as a naive model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::*;
 use crate::types::{ModSeq, SystemFlags};
 
 const USERS: [AccountId; 2] = [AccountId(8), AccountId(9)];
-/// Position of the owner's client, after those of the users.
+/// Index of the owner's client, which follows the clients of the other users.
 const OWNER: usize = 2;
 
 #[derive(Debug, Clone)]

@@ -7,7 +7,7 @@ use crate::Error;
 use crate::kv::testing::faulty::{CommitFault, FaultyEngine};
 use crate::limits::COMMIT_UNKNOWN_TIMEOUT;
 
-/// Percentage of commits whose outcome the engine leaves unknown, once that is switched on.
+/// Percentage of commits whose outcome the engine leaves unknown, once faults are enabled.
 const DOUBTFUL: u32 = 67;
 
 fn in_doubt(seed: u64, test: impl AsyncFn(Fixture, &FaultyEngine)) {
@@ -116,7 +116,7 @@ async fn hidden_blocks(house: Fixture, engine: &FaultyEngine) {
     assert_eq!(filed.uids.len(), COUNT);
     let between = (house.inbox, house.archive);
     let copy = async |most| house.store.copy(ACCOUNT, between, &UidSet::all(), limits(most)).await;
-    // A rejected copy leaves nothing behind, so that the next one can begin.
+    // A rejected copy leaves nothing behind, so that the next copy can begin.
     assert!(matches!(copy(2 * COUNT - 1).await, Err(Error::OverQuota(_))));
     assert_eq!(copy(2 * COUNT).await.expect("copies").target.len(), COUNT);
     house.check().await;

@@ -1,4 +1,4 @@
-//! Limits on views: idle ones are evicted, those in use by sessions stay.
+//! Limits on views: idle views are evicted, and views that sessions use are kept.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -99,8 +99,8 @@ async fn view_ends_when_other_node_renames_inbox() {
     house.check().await;
 }
 
-/// Two callers open a mailbox at once. The first one fails to read it; the second one gets the view that
-/// commits update.
+/// Two callers open a mailbox at once. The first caller fails to read the mailbox. The second caller must
+/// still get the view that later commits update.
 #[tokio::test]
 async fn failed_view_load_is_retried_by_next() {
     let (asked, refused) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
@@ -145,7 +145,7 @@ async fn delivery_follows_inbox_renamed_by_other_node() {
     let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
     let uid_next = view.snapshot().uid_next;
     other.rename_mailbox(ACCOUNT, &named("INBOX"), &named("Old")).await.expect("renames");
-    // Delivered to the former INBOX: sessions that have INBOX open are not notified.
+    // This message goes to the former INBOX, so sessions that have INBOX open are not notified.
     house.append(house.inbox, 1, &Flags::default()).await;
     assert_eq!(view.snapshot().uid_next, uid_next);
     assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));

@@ -15,7 +15,7 @@ use crate::{Error, Result};
 
 pub(in crate::mailstore) struct ViewCache {
     db: Database,
-    // Limits on number and octets of all views, above which idle ones are evicted.
+    // Limits on the number of views and on their total octets. Above either limit, idle views are evicted.
     most_views: usize,
     most_octets: u64,
     single_node: bool,
@@ -37,7 +37,8 @@ impl ViewCache {
     /// Returns the mailbox's view, current as of this call.
     pub(in crate::mailstore) async fn open(&self, mailbox: MailboxKey) -> Result<Arc<View>> {
         match self.open_known(mailbox).await {
-            // Perhaps only the view is invalid, because another node renamed INBOX: retry with a new view.
+            // The mailbox may still exist, and only the view may be invalid because another node renamed
+            // INBOX. So retry with a new view.
             Err(Error::NotFound(_)) => self.open_known(mailbox).await,
             outcome => outcome,
         }
@@ -48,8 +49,8 @@ impl ViewCache {
         let current =
             if view.has_snapshot() { view.refresh().await.map(|_| ()) } else { view.catch_up().await };
         match current {
-            // Only `NotFound` removes the view. After any other error it stays, because other callers may be
-            // waiting for the same view and will try to load it themselves.
+            // Only `NotFound` removes the view. After any other error the view stays, because other callers
+            // may be waiting for the same view and will try to load it themselves.
             Err(error @ Error::NotFound(_)) => {
                 self.forget(&view);
                 Err(error)
@@ -113,7 +114,7 @@ impl ViewCache {
         }
     }
 
-    // Removes this view, but not one that has replaced it.
+    // Removes this view from the cache, unless another view of the mailbox has already replaced it.
     fn forget(&self, view: &Arc<View>) {
         let mut views = self.views.lock();
         let key = view.mailbox;
@@ -138,7 +139,7 @@ impl ViewCache {
         }
     }
 
-    /// Marks the view stale, because it may miss a commit of unknown outcome.
+    /// Marks the view stale, because it may lack a commit with an unknown outcome.
     pub(in crate::mailstore) fn mark_stale(&self, mailbox: MailboxKey) {
         if let Some(view) = self.find(mailbox) {
             view.mark_behind();

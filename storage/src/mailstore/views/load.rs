@@ -89,7 +89,7 @@ async fn from_records(
     let mut reading = SnapshotLoader::new(mailbox);
     let (mut first, last) = (1, counters.uid_next - 1);
     loop {
-        // Read again in each step, because new messages may have new keywords.
+        // Read the keyword table again in each step, because new messages may have new keywords.
         let keywords = read_keywords(&mut tx, mailbox).await?;
         let limit = Some(LOAD_STEP_MESSAGES);
         let next = reading.records(&mut tx, (first, last), limit, &keywords).await?;
@@ -181,7 +181,7 @@ pub(in crate::mailstore) async fn read_changes(
     Ok(Some(changes))
 }
 
-/// `NotFound` if there is no such mailbox.
+/// Reads the counters of a mailbox. `NotFound` if there is no such mailbox.
 pub(in crate::mailstore) async fn read_counters(
     tx: &mut Transaction,
     mailbox: MailboxKey,

@@ -1,4 +1,4 @@
-//! Open mailboxes in memory, kept current.
+//! Views: the open mailboxes in memory, and the code that keeps them current.
 
 pub(in crate::mailstore) mod cache;
 pub(in crate::mailstore) mod load;

@@ -15,7 +15,7 @@ use crate::mailstore::snapshots::own_seen::SeenOverlay;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::types::{AccountId, MailboxKey};
 
-/// Shared by the sessions of the user.
+/// A user's own `\Seen` flags in an open mailbox, shared by all sessions of that user.
 #[derive(Debug)]
 pub(super) struct OwnSeen {
     pub(super) user: AccountId,
@@ -23,13 +23,14 @@ pub(super) struct OwnSeen {
     pub(super) loaded: Mutex<LoadedSeen>,
 }
 
-/// The flags as they were read last.
+/// The user's `\Seen` flags as they were last read from the store.
 #[derive(Debug, Default)]
 pub(super) struct LoadedSeen {
     is_loaded: bool,
     state: OwnSeenState,
     overlay: SeenOverlay,
-    /// The common snapshot from which the current one was derived, and the MODSEQ of the flags.
+    /// The common snapshot from which the user's current snapshot was derived, and the MODSEQ of the user's
+    /// flags at that time.
     source: Option<(Arc<Snapshot>, u64)>,
 }
 
@@ -45,7 +46,7 @@ impl LoadedSeen {
         self.state.modseq
     }
 
-    /// Reads what the user has changed since the last time.
+    /// Reads what the user has changed since the previous read.
     pub(super) async fn load(
         &mut self,
         tx: &mut Transaction,
@@ -65,7 +66,7 @@ impl LoadedSeen {
         Ok(())
     }
 
-    /// Returns the user's snapshot if it differs from the last one.
+    /// Returns the user's snapshot if it differs from the snapshot that was derived last.
     pub(super) fn derive(&mut self, common: Arc<Snapshot>) -> Option<Arc<Snapshot>> {
         let modseq = self.state.modseq;
         let is_same = |(known, at): &(Arc<Snapshot>, u64)| Arc::ptr_eq(known, &common) && *at == modseq;

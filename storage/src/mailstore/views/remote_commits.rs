@@ -1,5 +1,5 @@
 //! Updates a view after commits of other nodes. Runs only while sessions of this node wait for changes of the
-//! mailbox; all of them share one watch.
+//! mailbox; all these sessions share one watch.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,8 +12,8 @@ use crate::mailstore::records::keys;
 use crate::{Error, Result};
 
 impl View {
-    /// Notifies of each new HIGHESTMODSEQ, and of the mailbox's deletion. Includes commits of other nodes
-    /// while the receiver exists. Must be called within a Tokio runtime.
+    /// Returns a receiver that is notified of each new HIGHESTMODSEQ and of the mailbox's deletion. Commits
+    /// of other nodes are watched for as long as the receiver exists. Must be called within a Tokio runtime.
     pub fn subscribe(self: &Arc<Self>) -> watch::Receiver<u64> {
         let told = self.modseq_updates.subscribe();
         if !self.single_node && !self.follows_others.swap(true, Ordering::AcqRel) {

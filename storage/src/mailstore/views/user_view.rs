@@ -1,4 +1,5 @@
-//! An open mailbox as one user sees it. In a mailbox of another user `\Seen` can be the user's own.
+//! An open mailbox as one user sees it. In a shared mailbox, the user may have `\Seen` flags that are
+//! separate from the owner's.
 
 use std::sync::Arc;
 
@@ -37,8 +38,8 @@ impl UserView {
         self.own.as_ref().map(|own| own.user)
     }
 
-    /// Notifies of each new HIGHESTMODSEQ, and of the mailbox's deletion. Includes commits of other nodes
-    /// while the receiver exists. Must be called within a Tokio runtime.
+    /// Returns a receiver that is notified of each new HIGHESTMODSEQ and of the mailbox's deletion. Commits
+    /// of other nodes are watched for as long as the receiver exists. Must be called within a Tokio runtime.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.view.subscribe()
     }

@@ -1,5 +1,5 @@
-//! Keeps the newest snapshot of an open mailbox. Commits of this node are applied directly; what is missing
-//! is read from the change log.
+//! Keeps the newest snapshot of an open mailbox. Commits of this node are applied directly; missing commits
+//! are read from the change log.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -27,8 +27,8 @@ pub struct View {
     pub(super) mailbox: MailboxKey,
     current: ArcSwap<Snapshot>,
     pub(super) modseq_updates: watch::Sender<u64>,
-    // Deltas that wait for an earlier one, by the MODSEQ that they start from. The lock also serializes
-    // changes of `current`.
+    // Deltas that wait for an earlier delta, keyed by the MODSEQ that they start from. The lock also
+    // serializes changes of `current`.
     pending: Mutex<BTreeMap<u64, CommitDelta>>,
     // Set if the view may lack commits for which no delta will arrive.
     stale: AtomicBool,
@@ -39,7 +39,7 @@ pub struct View {
     // Whether a task watches for commits of other nodes.
     pub(super) follows_others: AtomicBool,
     pub(in crate::mailstore) last_used: AtomicU64,
-    // Users with `\Seen` flags of their own that have the mailbox open.
+    // State of each user that has the mailbox open with its own `\Seen` flags.
     own_seen: Mutex<HashMap<AccountId, Weak<OwnSeen>>>,
 }
 
@@ -78,7 +78,7 @@ impl View {
         self.mailbox.mailbox
     }
 
-    /// Returns the state that the sessions of a user with own `\Seen` flags share.
+    /// Returns the user's own `\Seen` flags, which all sessions of that user share.
     pub(super) fn own_seen(&self, user: AccountId) -> Arc<OwnSeen> {
         let mut users = self.own_seen.lock();
         if let Some(known) = users.get(&user).and_then(Weak::upgrade) {
@@ -132,7 +132,7 @@ impl View {
         self.stale.load(Ordering::Acquire)
     }
 
-    /// Applies a commit of this node. Returns false if an earlier one is missing.
+    /// Applies a commit of this node. Returns false if an earlier commit is missing.
     pub(in crate::mailstore) fn apply(&self, push: CommitDelta) -> bool {
         let mut pending = self.pending.lock();
         let mut snapshot = self.current.load_full();
@@ -162,7 +162,8 @@ impl View {
         pending.is_empty()
     }
 
-    /// Reads what is missing: from the change log if that reaches back far enough, else the whole mailbox.
+    /// Reads the missing commits from the change log. If the change log does not reach back far enough, reads
+    /// the whole mailbox.
     pub(in crate::mailstore) async fn catch_up(&self) -> Result<()> {
         let _turn = self.catching_up.lock().await;
         // Clear the flag before reading, so that a commit that is missed during the read sets it again.
@@ -209,8 +210,8 @@ impl View {
         Ok(())
     }
 
-    // Returns `NotFound` if another node renamed INBOX (RFC 9051 §6.3.6): for sessions that have it open, the
-    // mailbox is gone.
+    // Returns `NotFound` if another node renamed INBOX (RFC 9051 §6.3.6): for sessions that have INBOX open,
+    // the mailbox is gone.
     fn check_is_same(&self, uid_validity: u32) -> Result<()> {
         match self.current.load().uid_validity == uid_validity {
             true => Ok(()),
@@ -218,8 +219,8 @@ impl View {
         }
     }
 
-    // Replaces the snapshot by one as of `modseq`, unless the current one is at least as new. Then applies
-    // waiting deltas.
+    // Replaces the snapshot with a snapshot as of `modseq`, unless the current snapshot is at least as new.
+    // Then applies the pending deltas.
     fn replace_snapshot(&self, make: impl Fn(&Snapshot) -> Arc<Snapshot>, modseq: ModSeq) {
         let mut pending = self.pending.lock();
         let current = self.current.load_full();

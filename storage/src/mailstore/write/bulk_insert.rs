@@ -1,6 +1,6 @@
-//! Bulk inserts add messages that must appear at once but are too many for one transaction. The messages are
-//! written at UIDs above UIDNEXT, which readers ignore. One small commit then raises UIDNEXT above them. A
-//! mailbox has at most one bulk insert at a time; a background task rolls back abandoned ones.
+//! Bulk inserts add messages that must become visible together but are too many for one transaction. The
+//! messages are written at UIDs above UIDNEXT, which readers ignore. One small commit then raises UIDNEXT
+//! above them. A mailbox has at most one bulk insert at a time; a background task rolls back abandoned ones.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::{Error, Result};
 pub(in crate::mailstore) struct BulkInsert {
     mailbox: MailboxKey,
     reservation: UidReservation,
-    // The next UID to fill; counters and changes of the messages written so far.
+    // `next` is the next UID to fill. `counters` and `changes` describe the messages written so far.
     next: u32,
     counters: Counters,
     changes: Vec<RangeChange>,
@@ -145,8 +145,8 @@ impl MailStore {
     ) -> Result<BulkInsert> {
         self.roll_back_abandoned(mailbox).await?;
         let _turn = self.inner.locks.lock(mailbox).await;
-        // Read the clock once, so that every run of the closure writes the same reservation. It may remain
-        // unknown which run was committed.
+        // Read the clock once, so that every run of the closure writes the same reservation. This matters
+        // because it may remain unknown which run was committed.
         let since = self.inner.db.now().await?;
         let reserve = async |tx: &mut Transaction| {
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
@@ -154,7 +154,8 @@ impl MailStore {
                 return Err(Error::Overloaded("a bulk insert into this mailbox is in progress".into()));
             }
             let count = u32::try_from(messages).ok();
-            // The gap shrinks as the UIDs run out, so that large copies do not use them up.
+            // The gap between UIDNEXT and the reserved UIDs shrinks as the mailbox runs out of UIDs, so that
+            // large copies do not use up the remaining UIDs.
             let gap = ((u32::MAX - edit.counters.uid_next) >> 16).clamp(1_024, BULK_INSERT_UID_GAP);
             let first_uid = edit.counters.uid_next.checked_add(gap);
             let fits = first_uid.zip(count).filter(|(first, count)| first.checked_add(*count + 1).is_some());
@@ -187,7 +188,7 @@ impl MailStore {
         if let Err(error) = &published
             && let Err(clearing) = self.roll_back_bulk_insert(block.mailbox_key(), block.reservation).await
         {
-            // The deferred task will retry.
+            // The deferred task will retry the rollback.
             tracing::warn!(%error, %clearing, account = %block.mailbox.account, "bulk insert rollback failed");
         }
         published
@@ -212,7 +213,8 @@ impl MailStore {
             } else {
                 let filled = UidReservation { count: block.next - block.first_uid(), ..block.reservation };
                 edit.publish(filled, block.counters, &block.changes);
-                // Always list the mailbox. The indexer finds out whether the messages contain documents.
+                // Always list the mailbox as having new documents. The indexer finds out whether the messages
+                // really contain any.
                 schedule_documents(tx, mailbox);
             }
             tx.clear(block.work().key());
@@ -242,10 +244,10 @@ impl MailStore {
         Ok(())
     }
 
-    /// Rolls back a bulk insert in three steps. First it disowns the bulk insert, so that it can no longer be
-    /// filled or published. Then it deletes the messages, and finally it releases the UIDs. Does nothing if
-    /// the mailbox has a different reservation by now, because published messages may then have the same
-    /// UIDs.
+    /// Rolls back a bulk insert in three steps. First it disowns the bulk insert, so that the insert can no
+    /// longer be filled or published. Then it deletes the messages, and finally it releases the UIDs. Does
+    /// nothing if the mailbox has a different reservation by now, because published messages may then have
+    /// the same UIDs.
     pub(in crate::mailstore) async fn roll_back_bulk_insert(
         &self,
         mailbox: MailboxKey,

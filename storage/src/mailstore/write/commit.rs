@@ -1,4 +1,5 @@
-//! Commits that update the views of this node, or mark them stale if their outcome is unknown.
+//! Runs commits and updates the views of this node. If the outcome of a commit is unknown, marks the views
+//! stale instead.
 
 use parking_lot::Mutex;
 
@@ -91,8 +92,8 @@ impl MailStore {
     }
 }
 
-/// Marks views stale on drop unless the commit's outcome is known. So the views are also marked if the caller
-/// is cancelled.
+/// Marks views stale when it is dropped, unless the commit's outcome is known. Using a guard ensures that the
+/// views are also marked if the caller is cancelled.
 struct StaleViewGuard<'a> {
     views: &'a ViewCache,
     scope: &'a [MailboxKey],

@@ -19,7 +19,7 @@ pub(in crate::mailstore) struct PendingDelivery {
     pub(in crate::mailstore) answer: oneshot::Sender<Result<Delivered>>,
 }
 
-/// Pending deliveries in order of arrival, and their octets.
+/// Pending deliveries in order of arrival, and their total size in octets.
 #[derive(Default)]
 struct PendingDeliveries {
     queue: VecDeque<PendingDelivery>,
@@ -31,7 +31,7 @@ struct PendingDeliveries {
 pub(in crate::mailstore) struct DeliveryBatches(Mutex<HashMap<LaneKey, PendingDeliveries>>);
 
 impl DeliveryBatches {
-    /// Adds a delivery to the queue. Returns true if the caller must start a task for it.
+    /// Adds a delivery to the queue. Returns true if the caller must start a task for the queue.
     pub(in crate::mailstore) fn enqueue(&self, key: LaneKey, waiting: PendingDelivery) -> Result<bool> {
         let octets = waiting.delivery.message.written_octets();
         let mut lanes = self.0.lock();

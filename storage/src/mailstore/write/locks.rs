@@ -1,5 +1,5 @@
-//! Serializes this node's writers of a mailbox, because waiting is cheaper than a transaction conflict. Only
-//! an optimization: correctness rests on the conflict checks.
+//! Serializes this node's writers of a mailbox, because waiting is cheaper than a transaction conflict. This
+//! is only an optimization; correctness depends on the conflict checks.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ impl MailboxLocks {
     /// Waits for the lock of a mailbox.
     pub(in crate::mailstore) async fn lock(self: &Arc<Self>, key: MailboxKey) -> MailboxLockGuard {
         let line = Arc::clone(self.0.lock().entry(key).or_default());
-        // Created before the wait, so that a cancelled caller leaves no entry behind.
+        // Create the guard before waiting, so that a cancelled caller leaves no entry behind.
         let mut turn = MailboxLockGuard { locks: Arc::clone(self), key, guard: None };
         turn.guard = Some(line.lock_owned().await);
         turn

@@ -64,7 +64,7 @@ impl KeywordTableEdit {
     }
 
     /// Writes the table if it grew. Returns the table whenever it was loaded, even if it is unchanged,
-    /// because an earlier commit may have added keywords that no view knows.
+    /// because an earlier commit may have added keywords that no view has seen yet.
     pub(in crate::mailstore) fn save(
         self,
         tx: &mut Transaction,
@@ -78,8 +78,8 @@ impl KeywordTableEdit {
     }
 }
 
-/// A mailbox that a transaction is changing. The counters are read with a conflict, which serializes the
-/// commits of a mailbox; all other keys of the mailbox can therefore be read without a conflict.
+/// A mailbox that a transaction is changing. The counters are read with a read conflict, which serializes the
+/// commits of a mailbox; all other keys of the mailbox can therefore use snapshot reads.
 pub(in crate::mailstore) struct MailboxEdit {
     pub(in crate::mailstore) mailbox: MailboxKey,
     before: Counters,
@@ -139,7 +139,7 @@ impl MailboxEdit {
         uid.ok_or(Error::Overloaded("the mailbox has no UID left until it is renumbered".into()))
     }
 
-    /// Uses up a UID for a record that no reader of the mailbox sees.
+    /// Consumes a UID for a record that no reader of the mailbox sees.
     pub(in crate::mailstore) fn skip_uid(&mut self) -> Result<Uid> {
         let uid = self.next_uid()?;
         self.counters.uid_next = uid.get() + 1;
@@ -224,7 +224,7 @@ impl MailboxEdit {
         self.has_own_changes = true;
     }
 
-    /// Writes counters, usage and change log; nothing if there was no change.
+    /// Writes counters, usage and change log. Writes nothing if there was no change.
     pub(in crate::mailstore) fn finish(
         mut self,
         tx: &mut Transaction,
@@ -267,7 +267,7 @@ impl MailboxEdit {
 }
 
 impl MailboxEdit {
-    // Schedules a check of change log and checkpoint at regular intervals.
+    // Schedules a check of the change log and the checkpoint, at regular intervals.
     fn schedule_tasks(&self, tx: &mut Transaction) {
         let mailbox = self.mailbox;
         let passes = |commits| self.modseq.0 / commits != self.before.highest_modseq.0 / commits;

@@ -17,7 +17,7 @@ use crate::types::{MailboxKey, Uid, UidSet};
 pub(in crate::mailstore) struct MessageCursor<'a> {
     pub(in crate::mailstore) mailbox: MailboxKey,
     set: &'a UidSet,
-    // The last UID that was handled, and the last one to read.
+    // `after` is the last UID that was handled; `last` is the last UID to read.
     after: u32,
     last: u32,
 }
@@ -33,8 +33,8 @@ impl<'a> MessageCursor<'a> {
         Self { after: uid.get(), ..self }
     }
 
-    /// Reads the encoded records of up to `limit` messages. Also returns the position after them, `None` at
-    /// the end.
+    /// Reads the encoded records of up to `limit` messages. Also returns the position after the last of these
+    /// messages, or `None` at the end of the set.
     pub(in crate::mailstore) async fn read(
         self,
         tx: &mut Transaction,
@@ -48,8 +48,8 @@ impl<'a> MessageCursor<'a> {
             if first > last {
                 continue;
             }
-            // Isolated UIDs are collected in `single` and read concurrently. Read them before a range, or
-            // when a limit is reached.
+            // Isolated UIDs are collected in `single` and read concurrently. Read the collected UIDs before
+            // the next range is read, or when a limit is reached.
             if first < last || messages.len() + single.len() == limit || reads == PICK_READS {
                 self.read_single(tx, &mut single, snapshot, &mut messages).await?;
             }
@@ -105,8 +105,8 @@ impl<'a> MessageCursor<'a> {
     }
 }
 
-/// Reads the encoded summaries of existing messages in order of UID, until they exceed `most_octets`
-/// together.
+/// Reads the encoded summaries of existing messages in order of UID, until their total size exceeds
+/// `most_octets`.
 pub(in crate::mailstore) async fn read_summaries(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -119,7 +119,7 @@ pub(in crate::mailstore) async fn read_summaries(
         let single: Vec<_> =
             std::iter::from_fn(|| ranges.next_if(is_single)).take(CONCURRENT_READS).collect();
         if !single.is_empty() {
-            // Read together, because each read may be a round trip to another node.
+            // Read the summaries concurrently, because each read may be a round trip to another node.
             let keys: Vec<_> = single.iter().map(|uid| keys::summary(mailbox, uid.start().get())).collect();
             for value in tx.get_many(&keys, true).await? {
                 if octets < most_octets {
@@ -137,8 +137,8 @@ pub(in crate::mailstore) async fn read_summaries(
         while next <= last && octets < most_octets {
             let Some((key, value)) = pairs.next().await? else { break };
             let uid = keys::uid_of(&key)?.get();
-            // Every message has a summary. If one were missing, an empty one takes its place, so that the
-            // other summaries still line up with their messages.
+            // Every message has a summary. If a summary is missing nevertheless, an empty summary takes its
+            // place, so that the other summaries still line up with their messages.
             (next..uid).for_each(|_| summaries.push(encode_summary(&[], &[])));
             octets += value.len();
             summaries.push(value);

@@ -12,7 +12,7 @@ use crate::mailstore::MailStore;
 use crate::mailstore::records::varint;
 use crate::types::{MailboxKey, ModSeq};
 
-/// Shards of the outbox, so that its readers can share the work.
+/// Number of shards of the outbox. The outbox is sharded so that its readers can share the work.
 const OUTBOX_SHARDS: u8 = 16;
 
 /// Returns an outbox key and the offset of its versionstamp.
@@ -24,8 +24,9 @@ pub(in crate::mailstore) fn outbox_key(mailbox: MailboxKey) -> (Bytes, usize) {
 }
 
 impl MailStore {
-    /// Makes the commits of this node write the outbox. The caller reads the entries and deletes them. Must be
-    /// called on every node, before its first commit; otherwise commits are missing.
+    /// Makes the commits of this node write the outbox. The caller reads the entries and deletes them. Must
+    /// be called on every node, before its first commit; otherwise some commits will be missing from the
+    /// outbox.
     pub fn register_outbox_reader(&self) {
         self.inner.has_outbox_reader.store(true, Ordering::Release);
     }
@@ -51,7 +52,7 @@ impl MailStore {
         }
     }
 
-    /// Deletes the entries that earlier versions wrote although there was no reader.
+    /// Deletes the entries that earlier releases wrote although there was no reader.
     pub(in crate::mailstore) async fn delete_unread_outbox(&self) -> Result<()> {
         if self.has_outbox_reader() {
             return Ok(());

@@ -1,5 +1,5 @@
 //! Changes the `\Seen` flags that a user has in another user's mailbox. The commits of a mailbox are
-//! serialized by its counters, so the flags can be read without a conflict.
+//! serialized by the read conflict on its counters, so the flags can be read without a conflict.
 
 use std::collections::BTreeMap;
 

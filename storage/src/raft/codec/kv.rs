@@ -1,5 +1,5 @@
-//! Binary encoding of the transaction interface's types. Keys that are too long are rejected on decoding: the
-//! tree cannot store them.
+//! Binary encoding of the transaction interface's types. Keys that are too long are rejected on decoding,
+//! because the tree cannot store them.
 
 use bytes::Bytes;
 
@@ -33,7 +33,7 @@ wire_fields!(Committed { version, versionstamp });
 wire_fields!(Chunk { pairs, more });
 wire_fields!(CommitRequest { read_version, read_conflicts, write_conflicts, mutations });
 
-/// Decodes a key or the end of a range, which may be one octet longer than a key.
+/// Decodes a key or the end of a range. The end of a range may be one octet longer than a key.
 pub(in crate::raft) fn take_key(input: &mut Reader) -> Result<Bytes> {
     let key = Bytes::take(input)?;
     if key.len() > limits::KEY_OCTETS + 1 { Err(corrupt("key too long")) } else { Ok(key) }
@@ -125,7 +125,8 @@ impl Wire for Error {
         let (kind, text) = match self {
             Self::NotFound(text) => (0, text.as_ref()),
             Self::Exists(text) => (1, text.as_ref()),
-            // Engines never deny anything: rights and revisions are checked above them.
+            // `Denied` and `Changed` can be sent as `Invalid`, because engines never return them: rights and
+            // revisions are checked in the layers above.
             Self::Invalid(text) | Self::Denied(text) | Self::Changed(text) => (2, text.as_ref()),
             Self::Conflict => (3, ""),
             Self::TooOld => (4, ""),

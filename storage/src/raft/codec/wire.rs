@@ -1,5 +1,6 @@
-//! Binary encoding for network and disk: little-endian numbers, octet strings after their length. Decoding
-//! checks lengths against the input before it allocates, does not copy octet strings, and never panics.
+//! Binary encoding for network and disk: numbers are little-endian, and octet strings are prefixed with their
+//! length. Decoding checks lengths against the input before it allocates, does not copy octet strings, and
+//! never panics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ pub(in crate::raft) trait Wire: Sized {
     fn take(input: &mut Reader) -> Result<Self>;
 }
 
-/// Encodes a record after an octet with its format number.
+/// Encodes a record, prefixed with one octet that holds its format number.
 pub(in crate::raft) fn encode<T: Wire>(format: u8, record: &T) -> Bytes {
     let mut out = Writer::default();
     out.octet(format);
@@ -50,7 +51,7 @@ impl Writer {
         self.0.put_u8(octet);
     }
 
-    /// Writes an octet string after its length.
+    /// Writes an octet string, prefixed with its length.
     pub(in crate::raft) fn octets(&mut self, octets: &[u8]) {
         self.0.put_u32_le(octets.len() as u32);
         self.0.put_slice(octets);
@@ -89,7 +90,8 @@ impl Reader {
         Ok(head)
     }
 
-    /// Reads the number of items that follow. Each takes at least one octet, so a larger number is `Corrupt`.
+    /// Reads the number of items that follow. Each item takes at least one octet, so a number greater than
+    /// the remaining input is `Corrupt`.
     fn count(&mut self) -> Result<usize> {
         let count = u32::take(self)? as usize;
         if count > self.0.len() { Err(ends_early()) } else { Ok(count) }
@@ -238,7 +240,7 @@ macro_rules! wire_fields {
     };
 }
 
-/// Encodes an enum: an octet for the variant, then its only field.
+/// Encodes an enum: an octet for the variant, then the variant's only field.
 macro_rules! wire_variants {
     ($name:ty { $($octet:literal => $variant:ident),* $(,)? }) => {
         impl $crate::raft::codec::wire::Wire for $name {

@@ -15,7 +15,7 @@ pub(in crate::raft) enum Event {
 pub(in crate::raft) enum ProposalOutcome {
     /// Committed and applied here.
     Applied,
-    /// Definitely without effect, on any member.
+    /// The proposal definitely had no effect on any member.
     NotCommitted,
     /// Possibly committed.
     Unknown,

@@ -9,7 +9,7 @@ use crate::limits;
 use crate::raft::group::Group;
 
 /// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms no
-/// writes, or its tree is stalled by errors. Ends with the group.
+/// writes, or its tree is stalled by errors. The task ends when the group does.
 pub(in crate::raft) async fn check_leader_health(group: Weak<Group>) {
     let mut ticks = tokio::time::interval(limits::RAFT_HEALTH_INTERVAL);
     let (mut synced, mut well_at) = (0, Instant::now());
@@ -17,7 +17,8 @@ pub(in crate::raft) async fn check_leader_health(group: Weak<Group>) {
         ticks.tick().await;
         let Some(here) = group.upgrade() else { return };
         if here.raft.metrics().borrow_watched().running_state.is_err() {
-            // A stopped group uses the other voters, so the state of its disk no longer matters.
+            // A stopped group sends its requests to the other voters, so the state of its disk no longer
+            // matters.
             *here.disk_silent_since.lock() = None;
             return;
         }
@@ -50,7 +51,8 @@ impl Group {
     }
 
     /// Returns for how long this node's disk has confirmed no writes although the log has new entries; zero
-    /// if the disk works. Such a node cannot be relied on, even if some of its commits reach another leader.
+    /// if the disk works. A node with an unresponsive disk cannot be relied on, even if some of its commits
+    /// reach another leader.
     pub fn disk_silence(&self) -> Duration {
         self.disk_silent_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }

@@ -10,11 +10,11 @@ use super::event::Event;
 use crate::raft::storage::state_machine::{ReplicaState, StateMachine};
 use crate::raft::type_config::Types;
 
-/// How often a new leader checks whether it may start.
+/// How often a new leader checks whether it may start to propose.
 const STEP: Duration = Duration::from_millis(20);
 
 /// Reports to the proposer when this node starts and stops leading, and ends all watches when the group
-/// stops. Ends with the group.
+/// stops. The task ends when the group does.
 pub(in crate::raft) async fn watch_leadership(raft: Raft<Types, StateMachine>, state: Arc<ReplicaState>) {
     follow_on(&raft, &state).await;
     state.inbox.send_event(Event::Follow);
@@ -51,7 +51,7 @@ fn term_led(raft: &Raft<Types, StateMachine>) -> Option<u64> {
 }
 
 /// Waits until everything that earlier leaders committed is applied here, which is the case once the new
-/// leader's first (empty) entry is applied. False if the term ends before that.
+/// leader's first (empty) entry is applied. Returns false if the term ends first.
 async fn wait_ready_to_lead(raft: &Raft<Types, StateMachine>, state: &ReplicaState, term: u64) -> bool {
     let mut progress = state.progress.subscribe();
     while term_led(raft) == Some(term) {

@@ -11,13 +11,13 @@ use crate::raft::rpc::transport::NodeId;
 use crate::raft::type_config::Vote;
 
 impl Group {
-    /// Reacts to a disconnected node. If it is the leader, this voter drops its lease and starts a pre-vote
-    /// instead of waiting for the election timeout. An election follows only if a majority has lost contact
-    /// with the leader; otherwise nothing changes.
+    /// Reacts to a disconnected node. If that node is the leader, this voter drops its leader lease and
+    /// starts a pre-vote instead of waiting for the election timeout. An election follows only if a majority
+    /// has lost contact with the leader; otherwise nothing changes.
     pub(in crate::raft) async fn misses(&self, node: NodeId) {
         let Some(vote) = self.vote_for(node) else { return };
-        // A leadership transfer that names the leader itself makes no node a candidate, but drops this
-        // voter's lease. openraft has no other call for that.
+        // A leadership transfer to the leader itself does not make any node a candidate, but it drops this
+        // voter's leader lease. openraft has no other call that drops the lease.
         let released = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, node.0, None)).await;
         if released.is_err() {
             return;

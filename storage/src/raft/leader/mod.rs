@@ -1,5 +1,5 @@
-//! The leader's tasks: proposing write batches, and giving up the leadership when its disk fails. Also the
-//! replacement of a lost leader.
+//! The leader's tasks: proposing write batches, and giving up the leadership when its disk fails. This module
+//! also replaces a leader that has become disconnected.
 
 pub(in crate::raft) mod event;
 pub(in crate::raft) mod health;

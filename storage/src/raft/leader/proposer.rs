@@ -1,7 +1,7 @@
 //! The leader's commit thread. Checks waiting transactions for conflicts, including conflicts with
-//! transactions in flight, and proposes the writes of the successful ones as one entry, with at most two
-//! entries in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`, and
-//! callers go to the leader.
+//! transactions in flight, and proposes the writes of the conflict-free transactions as one entry, with at
+//! most two entries in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`,
+//! and callers go to the leader.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -30,11 +30,12 @@ pub(in crate::raft) struct Proposer {
     raft: Raft<Types, StateMachine>,
     runtime: Handle,
     leading: Option<LeaderTerm>,
-    // The term in which this node leads once no proposal of an earlier term is in flight.
+    // The term in which this node will start to lead, as soon as no proposal of an earlier term is in flight.
     next_term: Option<u64>,
     in_flight: Vec<(u64, Waiters)>,
     next_number: u64,
-    // Set after a proposal has failed. Nothing more is proposed until no proposal is in flight.
+    // Set after a proposal has failed. The next proposal then waits until all proposals in flight have
+    // finished.
     has_failed: bool,
 }
 
@@ -99,7 +100,7 @@ impl Proposer {
         if self.in_flight.is_empty()
             && let Some(term) = self.next_term.take()
         {
-            // The conflict window starts at this version: transactions that read an older one fail with
+            // The conflict window starts at this version: transactions that read an older version fail with
             // `TooOld`.
             let resolver = Resolver::new(Version(self.state.store().latest_version()));
             self.leading = Some(LeaderTerm { term, resolver });

@@ -24,9 +24,9 @@ pub(in crate::raft) type Changed =
     Result<ClientWriteResponse<Types>, RaftError<Types, ClientWriteError<Types>>>;
 
 impl Group {
-    /// Creates the group with these nodes as voters. All must have opened it with empty folders, and this
-    /// node must be among them. Call it once per group, on one node. `Exists` if one of them belongs to a
-    /// group already.
+    /// Creates the group with these nodes as voters. All of them must have opened the group with empty
+    /// folders, and this node must be among them. Call this once per group, on one node. `Exists` if one of
+    /// the nodes belongs to a group already.
     pub async fn bootstrap(&self, members: &[NodeId]) -> Result<()> {
         let mut voters = BTreeMap::new();
         for node in members {
@@ -45,8 +45,8 @@ impl Group {
         }
     }
 
-    /// Adds the node as a learner, which keeps a current replica and has no vote. It must have opened the
-    /// group with an empty folder, under an id that no other folder ever had; `Exists` otherwise.
+    /// Adds the node as a learner, which keeps a current replica and has no vote. The node must have opened
+    /// the group with an empty folder, under an id that no other folder ever had; `Exists` otherwise.
     pub async fn add_learner(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddLearner(node.0)).await
     }
@@ -54,8 +54,8 @@ impl Group {
     /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). `Unavailable`
     /// if it does not catch up in time. Copying then continues, and a later call completes the change.
     ///
-    /// If the node has replaced the folder of a member, this function and [`Group::add_learner`] remove that
-    /// member first.
+    /// If the node is already a member but has replaced its folder, this function and [`Group::add_learner`]
+    /// first remove it from the group.
     pub async fn add_voter(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddVoter(node.0)).await
     }
@@ -67,7 +67,7 @@ impl Group {
 
     /// Makes `new` a voter and removes the voter `old`, in one change, so that there is no intermediate set
     /// of voters whose majority has to wait for `old`. Only the leader can do this: `Unavailable` on other
-    /// members, and while `new` is still copying.
+    /// members, and also while `new` is still catching up.
     pub async fn replace_voter(&self, old: NodeId, new: NodeId) -> Result<()> {
         let replaced = async {
             self.catch_up(new.0).await?;
@@ -81,7 +81,8 @@ impl Group {
     }
 
     /// Makes the voter a learner: it keeps a current replica and has no vote. Only the leader can do this:
-    /// `Unavailable` on other members. If `node` is the leader itself, it only transfers its leadership.
+    /// `Unavailable` on other members. If `node` is the leader itself, the call only transfers the
+    /// leadership.
     pub async fn demote(&self, node: NodeId) -> Result<()> {
         if node == self.config.node {
             self.transfer_to_best().await;
@@ -146,7 +147,8 @@ impl Group {
             AdminCommand::AddLearner(node) => self.add_member(node).await,
             AdminCommand::AddVoter(node) => self.promote(node).await,
             AdminCommand::Remove(node) if node == self.config.node.0 => {
-                // The next leader removes this node.
+                // A leader does not remove itself. It transfers the leadership, and the next leader removes
+                // this node.
                 self.transfer_to_best().await;
                 Err(ChangeError::NotLeader(self.current_leader().map(|leader| leader.0)))
             }
@@ -198,8 +200,8 @@ impl Group {
         metrics.last_log_index.is_none() && metrics.membership_config.nodes().next().is_none()
     }
 
-    /// Removes a member if its node has replaced the member's folder. That folder was an old copy and will
-    /// not vote again. The new folder takes no part in the group until the removal is committed.
+    /// Removes a member if its node has replaced the member's folder. The replaced folder was an old copy and
+    /// will not vote again. The new folder takes no part in the group until the removal is committed.
     async fn remove_replaced_member(&self, node: u64) -> Result<(), ChangeError> {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let Some(member) = members.get_node(&node) else { return Ok(()) };
@@ -285,8 +287,8 @@ impl Group {
     }
 
     /// Changes the membership in a separate task, which finishes even if the caller stops waiting: a change
-    /// of voters has two steps, and no other change may come between them. Waits for changes in progress,
-    /// also for those of an earlier leader.
+    /// of voters has two steps, and no other change may come between them. First waits for changes in
+    /// progress, including changes that an earlier leader began.
     pub(in crate::raft) async fn change_members<C, F>(&self, change: C) -> Result<(), ChangeError>
     where
         C: Fn(Raft<Types, StateMachine>) -> F + Send + 'static,
@@ -370,8 +372,8 @@ impl Group {
         Ok(())
     }
 
-    /// Returns whether the node has confirmed a heartbeat of this leader within that time. True if this node does
-    /// not lead, and before the first response.
+    /// Returns whether the node has confirmed a heartbeat of this leader less than `within` ago. Also returns
+    /// true if this node is not the leader, or if `node` has not responded at all yet.
     fn has_answered(&self, node: u64, within: Duration) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -384,7 +386,8 @@ impl Group {
         self.has_answered(node, self.config.timing.election_max)
     }
 
-    /// Waits until this node leads and no majority answers it: then its proposals cannot finish.
+    /// Waits until this node is the leader but gets no responses from a majority, in which case its proposals
+    /// cannot finish.
     pub(in crate::raft) async fn wait_majority_lost(&self) {
         loop {
             let voters: Vec<u64> =
@@ -398,7 +401,7 @@ impl Group {
         }
     }
 
-    /// If this node leads, transfers the leadership to the answering voter with the smallest lag. If several
+    /// If this node leads, transfers the leadership to the responsive voter with the smallest lag. If several
     /// have the same lag, it picks the next id after its own, wrapping around from the highest to the lowest.
     pub(in crate::raft) async fn transfer_to_best(&self) {
         if self.current_leader() != Some(self.config.node) {

@@ -18,8 +18,8 @@ const FORMAT: u8 = 1;
 /// Incarnation that no folder has.
 const NO_INCARNATION: u64 = 0;
 
-/// The last applied membership, and the incarnation of each node that was ever a member: an id is never
-/// reused for another folder.
+/// The last applied membership, and the incarnation of each node that was ever a member. The incarnations
+/// ensure that a node id is never reused for another folder.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::raft) struct MemberHistory {
     pub(in crate::raft) members: StoredMembers,
@@ -37,7 +37,7 @@ impl MemberHistory {
         wire::decode(FORMAT, octets)
     }
 
-    /// Returns how often the group was reduced to one survivor.
+    /// Returns how many times the group has been reduced to one survivor.
     pub(in crate::raft) fn era(&self) -> u64 {
         era_of(self.members.membership())
     }
@@ -59,8 +59,8 @@ impl MemberHistory {
     }
 
     /// Checks that the folder may be a member under this id. `Exists` if another folder has or had the id,
-    /// unless this folder has replaced that one. The exception is needed because a lagging member first
-    /// learns of the replacement from the new folder itself.
+    /// unless this folder has replaced that other folder. The exception is needed because a lagging member
+    /// first learns of the replacement from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {

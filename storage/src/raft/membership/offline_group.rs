@@ -9,7 +9,7 @@ use crate::raft::storage::open_folder::OpenFolder;
 use crate::raft::storage::state_machine::{ReplicaState, StateMachine};
 use crate::{Error, Result, wal};
 
-/// An open folder. The group must be closed on this node.
+/// A group's folder, open for offline access. The group must not be running on this node.
 pub(super) struct OfflineGroup {
     pub(super) log: LogStore,
     pub(super) machine: StateMachine,
@@ -30,7 +30,7 @@ impl OfflineGroup {
         });
         let OpenedGroup { identity, log, state, ending } = opened.await.unwrap_or(Err(Error::Closed))?;
         if let Some(received) = log.held().received {
-            // A crash interrupted the installation of a snapshot: finish the log reset.
+            // A crash interrupted the installation of a snapshot, so finish resetting the log.
             log.purge_to(received).await?;
         }
         let machine = StateMachine::new(state.clone(), log.clone());

@@ -18,11 +18,11 @@ use crate::{Error, Result, limits};
 /// The state that the survivor holds. Later commits that the lost majority acknowledged are lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SurvivorState {
-    /// Number of entries in its log. Entries that were never acknowledged are kept too.
+    /// Number of entries in the survivor's log. Entries that were never acknowledged are kept too.
     pub log_entries: u64,
     /// Term of the last entry.
     pub last_term: u64,
-    /// Version of the tree's files. Later log entries are applied at the next start.
+    /// Latest version that the tree's files contain. Later log entries are applied at the next start.
     pub version: Version,
     /// Voters of the group.
     pub voters: Vec<NodeId>,
@@ -36,10 +36,10 @@ pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
     remains
 }
 
-/// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`: it proves that the
-/// caller has seen what may be lost. The other voters must never start again with their folders, since they
-/// would form a second group. Voters and learners alike are removed and cannot return with their folders;
-/// they rejoin with an empty folder under a new id. The group must be closed on this node.
+/// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, which proves that
+/// the caller has seen what may be lost. The other voters must never start again with their folders, since
+/// they would form a second group. Voters and learners alike are removed and cannot return with their
+/// folders; they rejoin with an empty folder under a new id. The group must be closed on this node.
 pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {
     let mut closed = OfflineGroup::open(config).await?;
     let kept = closed.force_single_voter(config.node, accepted).await;

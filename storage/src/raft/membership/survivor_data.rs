@@ -19,7 +19,7 @@ use crate::{Result, limits};
 /// The data of a group that is closed on this node.
 pub struct SurvivorData(OfflineGroup);
 
-/// The tree, which lacks the log entries that are not applied.
+/// The tree, which lacks the log entries that have not been applied.
 struct PersistedTree(Arc<LsmStore>);
 
 impl SurvivorData {
@@ -28,8 +28,8 @@ impl SurvivorData {
         OfflineGroup::open(config).await.map(Self)
     }
 
-    /// Returns a read-only transaction that sees all log entries. Separated values of entries that are not
-    /// applied yet, such as message bodies, are omitted together with their keys.
+    /// Returns a read-only transaction that sees all log entries. For entries that are not applied yet,
+    /// separated values (such as message bodies) are omitted together with their keys.
     pub fn begin(&self) -> Result<Transaction> {
         let store = self.0.state.store();
         let mut tx = read_replica(Arc::new(PersistedTree(store.clone()))).begin();
@@ -50,8 +50,8 @@ impl SurvivorData {
         Ok(tx)
     }
 
-    /// Applies all log entries, also those that no majority has confirmed, and returns the whole content as a database
-    /// that can only be read. The node must never take part in its group again.
+    /// Applies all log entries, including those that no majority has confirmed, and returns the whole content
+    /// as a read-only database. Afterwards the node must never take part in its group again.
     pub async fn apply_log(&self) -> Result<Database> {
         let OfflineGroup { log, machine, state, .. } = &self.0;
         let (mut next, end) = (state.store().applied().index, log.last().map_or(0, |last| last.index + 1));

@@ -8,11 +8,11 @@ use openraft::async_runtime::WatchReceiver;
 use crate::raft::group::Group;
 use crate::raft::rpc::transport::NodeId;
 
-/// Reports the current voters to the router and the remote engine. Ends with the group.
+/// Reports the current voters to the router and the remote engine. The task ends when the group does.
 ///
 /// Allows elections once this folder is a member. A folder that replaces an old copy first receives the
 /// group's history, in which the old copy may have been the only voter. If elections were allowed earlier,
-/// the node would then elect itself at once.
+/// the node would elect itself at once.
 pub(in crate::raft) async fn watch_membership(group: Weak<Group>) {
     let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
     loop {

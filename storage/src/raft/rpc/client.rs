@@ -11,7 +11,7 @@ pub(in crate::raft) struct GroupClient {
     pub(in crate::raft) transport: Arc<dyn Transport>,
     pub(in crate::raft) group: String,
     pub(in crate::raft) node: NodeId,
-    /// Incarnation of this node's folder; 0 without one.
+    /// Incarnation of this node's folder; 0 if the node has no folder.
     pub(in crate::raft) incarnation: u64,
 }
 
@@ -19,12 +19,12 @@ pub(in crate::raft) struct GroupClient {
 #[derive(Debug, Clone, Copy)]
 pub(in crate::raft) struct Target {
     pub(in crate::raft) node: NodeId,
-    /// Incarnation of its folder; 0 accepts any.
+    /// Incarnation that the receiver's folder must have; 0 accepts any incarnation.
     pub(in crate::raft) incarnation: u64,
 }
 
 impl Target {
-    /// Any folder on this node.
+    /// Returns a target that accepts any folder on `node`.
     pub(in crate::raft) fn any_folder(node: NodeId) -> Self {
         Self { node, incarnation: 0 }
     }

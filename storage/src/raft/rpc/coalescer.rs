@@ -1,5 +1,5 @@
 //! Coalesces identical requests of many callers. A caller that arrives while a request is in flight gets the
-//! response of the next request, so that the response is never older than its call.
+//! response of the next request, so that the response is never older than the caller's call.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -21,7 +21,8 @@ impl<T> Default for Coalescer<T> {
 }
 
 impl<T: Clone + Send + 'static> Coalescer<T> {
-    /// Returns the response of a request that starts after this call. Runs `round` if none is in flight.
+    /// Returns the response of a request that starts after this call. If no request is in flight, calls
+    /// `round` to send one.
     pub(in crate::raft) async fn call<F, R>(self: &Arc<Self>, round: F) -> Result<T>
     where
         F: Fn() -> R + Send + 'static,
@@ -49,7 +50,7 @@ impl<T: Clone + Send + 'static> Coalescer<T> {
             tokio::spawn(async move {
                 while let Some(waiting) = running.next() {
                     let outcome = round().await;
-                    // A caller that has gone needs no response.
+                    // A caller that has stopped waiting needs no response.
                     waiting.into_iter().for_each(|asking| drop(asking.send(outcome.clone())));
                 }
             });
@@ -59,7 +60,7 @@ impl<T: Clone + Send + 'static> Coalescer<T> {
 }
 
 /// Guard of the task that sends the requests. If the task ends early (panic), all waiting callers get
-/// `Closed` and the next caller starts anew.
+/// `Closed` and the next caller starts a new task.
 struct Running<T> {
     rounds: Arc<Coalescer<T>>,
     is_over: bool,

@@ -16,12 +16,12 @@ use crate::{Error, Result};
 
 const FORMAT: u8 = 1;
 
-/// A request with its group and the incarnations of both folders.
+/// A request with its group and the incarnations of the sender's and the receiver's folders.
 #[derive(Debug)]
 pub(in crate::raft) struct GroupRequest {
     /// Name of the group.
     pub(in crate::raft) group: String,
-    /// Incarnation of the receiver's folder; 0 accepts any.
+    /// Incarnation that the receiver's folder must have; 0 accepts any incarnation.
     pub(in crate::raft) to: u64,
     /// Incarnation of the sender's folder; 0 for a node without a replica.
     pub(in crate::raft) from: u64,
@@ -43,7 +43,7 @@ impl GroupRequest {
 /// A request.
 #[derive(Debug, Clone)]
 pub(in crate::raft) enum Request {
-    /// Log entries; without entries a heartbeat.
+    /// Log entries to append. A request without entries is a heartbeat.
     Append(AppendRequest),
     Vote(RaftVoteRequest),
     PreVote(RaftVoteRequest),
@@ -54,12 +54,12 @@ pub(in crate::raft) enum Request {
     Introduce(()),
     /// Asks for the commit index, confirmed by a majority.
     ReadIndex(()),
-    /// Asks for a version at least as new as every commit acknowledged before.
+    /// Asks for a version at least as new as every commit that was acknowledged before the request.
     ReadVersion(()),
     Get(Get),
     Range(GetRange),
     Commit(CommitRequest),
-    /// Waits until the key may have changed, or for `WATCH_POLL_TIMEOUT`.
+    /// Waits until the key may have changed, but at most for `WATCH_POLL_TIMEOUT`.
     Watch(Get),
     Manage(AdminCommand),
 }
@@ -74,7 +74,8 @@ impl Request {
     pub(in crate::raft) fn lane(&self) -> Channel {
         match self {
             Self::Append(append) if !append.entries.is_empty() => Channel::Log,
-            // `Introduce` uses this channel because it also goes to nodes that do not know the sender yet.
+            // `Introduce` uses the `Votes` channel because it also goes to nodes that do not know the sender
+            // yet.
             Self::Append(_) | Self::Vote(_) | Self::PreVote(_) | Self::Lead(_) | Self::Introduce(()) => {
                 Channel::Votes
             }
@@ -102,7 +103,8 @@ pub(in crate::raft) enum Response {
     /// Whether the key may have changed.
     Watched(bool),
     Managed(()),
-    /// The node is not the leader, or not ready to lead: nothing was changed. Names the leader if known.
+    /// The node is not the leader, or not ready to lead, so nothing was changed. Contains the leader's id, if
+    /// known.
     NotLeader(Option<u64>),
     /// The request names an incarnation other than that of the receiver's folder, or comes from an unexpected
     /// incarnation.

@@ -92,7 +92,7 @@ impl RaftNetworkV2<Types> for Peer {
         option: RPCOption,
     ) -> Result<AppendResponse, RPCError<Types>> {
         // The response comes only after the entries are transferred and synced, so the timeout must allow for
-        // both.
+        // both the transfer and the sync.
         let octets: u64 = request.entries.iter().map(|entry| octets_of(entry) as u64).sum();
         let on_their_way = Duration::from_secs(octets / limits::RAFT_MIN_OCTETS_PER_SECOND);
         let patience = match request.entries.is_empty() {
@@ -141,8 +141,8 @@ impl RaftNetworkV2<Types> for Peer {
         let cancel = pin!(cancel);
         let send = async {
             if let Err(error) = self.ask(Request::Introduce(()), limits::CALL_TIMEOUT).await {
-                // An open snapshot blocks the deletion of log files, so drop it before waiting for the
-                // receiver to return.
+                // An open snapshot blocks the deletion of log files, so drop the snapshot before waiting for
+                // the receiver to become reachable again.
                 drop(outgoing);
                 tokio::time::sleep(limits::SNAPSHOT_BACKOFF_MAX).await;
                 return Err(error.into());
@@ -174,7 +174,8 @@ impl RaftNetworkV2<Types> for Peer {
     }
 
     fn backoff(&self) -> Option<Backoff> {
-        // A constant interval: a voter that returns is noticed soon, and one that is away costs little.
+        // The interval is constant, so that a voter that comes back is noticed soon. Retries to an
+        // unreachable voter cost little.
         Some(Backoff::new(std::iter::repeat(limits::RAFT_BACKOFF)))
     }
 }

@@ -1,5 +1,5 @@
-//! Finds the leader or any voter and retries within a timeout. A commit is resent only if the previous
-//! request had no effect.
+//! Routes a request to the leader or to any voter, and retries within a timeout. A commit is resent only if
+//! the previous request had no effect.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -20,7 +20,7 @@ const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 /// This node's own replica, as the router uses it.
 #[async_trait]
 pub(in crate::raft) trait LocalMember: Send + Sync {
-    /// Returns the leader that it knows; `None` if it does not serve.
+    /// Returns the leader that this replica knows; `None` if the replica is not serving.
     fn known_leader(&self) -> Option<NodeId>;
 
     /// Handles a request without the network.
@@ -35,12 +35,12 @@ pub(in crate::raft) struct Router {
     known: Mutex<RouterState>,
 }
 
-/// What earlier requests have shown.
+/// What the router has learned from earlier requests.
 #[derive(Default)]
 struct RouterState {
     voters: Vec<NodeId>,
     leader: Option<NodeId>,
-    /// The voter that last responded to a request that any voter may handle.
+    /// The voter that last responded to a request that did not need the leader.
     answered: Option<NodeId>,
     failed: HashMap<NodeId, Instant>,
 }
@@ -61,8 +61,8 @@ impl RouterState {
         self.answered = self.answered.filter(|answered| *answered != node);
     }
 
-    /// Returns the next voter of this round, in which each is tried once; voters that failed recently come
-    /// last.
+    /// Returns the next voter to try. Each voter is tried once per round, and voters that failed recently
+    /// come last.
     fn next(&self, node: NodeId, asked: &mut Vec<NodeId>) -> Option<NodeId> {
         let voters = &self.voters;
         let begin = node.0 as usize % voters.len().max(1);
@@ -90,7 +90,7 @@ impl Router {
         Self { exchange, local: OnceLock::new(), known: Mutex::new(known) }
     }
 
-    /// Sets this node's own replica, once.
+    /// Sets this node's own replica. It can be set only once.
     pub(in crate::raft) fn set_local(&self, member: Weak<dyn LocalMember>) {
         self.local.get_or_init(|| member);
     }
@@ -110,7 +110,7 @@ impl Router {
         self.call_with_retry(call, patience, self.likely_leader(), true).await
     }
 
-    /// Calls any voter; stays with the same one while it responds.
+    /// Calls any voter; keeps using the same voter as long as it responds.
     pub(in crate::raft) async fn call_any(&self, call: &Request, patience: Duration) -> Result<Response> {
         let first = {
             let known = self.known.lock();
@@ -119,8 +119,8 @@ impl Router {
         self.call_with_retry(call, patience, first, false).await
     }
 
-    /// Returns the leader that this node's replica knows, else the last known one; `None` if it failed
-    /// recently.
+    /// Returns the leader that this node's replica knows, or else the last leader that the router knew;
+    /// `None` if that leader failed recently.
     fn likely_leader(&self) -> Option<NodeId> {
         let here = self.local.get().and_then(Weak::upgrade).and_then(|member| member.known_leader());
         let known = self.known.lock();
@@ -207,7 +207,7 @@ impl Router {
         }
     }
 
-    /// Returns the next voter to call. Every other attempt ignores the known leader, which may be long gone.
+    /// Returns the next voter to call. Every second attempt ignores the known leader, which may be long gone.
     fn voter(&self, turn: usize, asked: &mut Vec<NodeId>, is_leader_meant: bool) -> Option<NodeId> {
         let leader = self.likely_leader().filter(|_| is_leader_meant && turn.is_multiple_of(2));
         leader.or_else(|| self.known.lock().next(self.exchange.node, asked))
@@ -215,7 +215,7 @@ impl Router {
 }
 
 /// Returns the timeouts for one node. If a request must not be resent, sending it may take up to
-/// `CALL_TIMEOUT`, after which another node is tried. Once it is sent, its response may take all the
+/// `CALL_TIMEOUT`, after which another node is tried. Once the request is sent, its response may take all the
 /// remaining time.
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {

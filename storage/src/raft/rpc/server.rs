@@ -33,8 +33,8 @@ pub struct GroupRegistry {
     watches: Semaphore,
 }
 
-/// Requests up to this size count only towards the limit on the number of requests, not towards the limit on
-/// memory.
+/// Requests up to this size count towards the limit on the number of requests, but not towards the memory
+/// limit.
 const SHORT_OCTETS: usize = 4096;
 
 impl Default for GroupRegistry {
@@ -126,7 +126,8 @@ impl LocalMember for Group {
 }
 
 impl Group {
-    /// Handles a member's request. Consensus requests must name the right incarnations.
+    /// Handles a member's request. Consensus requests must name the expected incarnations of the sender's and
+    /// the receiver's folders.
     async fn answer_member(&self, from: NodeId, envelope: GroupRequest) -> Response {
         let is_consensus = matches!(
             envelope.call,
@@ -151,8 +152,8 @@ impl Group {
             // The sender does not know yet that this folder has replaced an old copy.
             return false;
         }
-        // Only a member is trusted when it claims that the group expects a different folder here. A new
-        // folder knows no members yet and trusts every node.
+        // The sender claims that the group expects a different folder on this node. Trust that claim only if
+        // the sender is a member. A new folder knows no members yet and trusts every node.
         let is_told = roster.known.is_empty() || roster.known.contains_key(&from.0);
         if is_told && !self.is_superseded.swap(true, Ordering::AcqRel) {
             tracing::error!(
@@ -165,7 +166,7 @@ impl Group {
     }
 
     /// Returns the membership history as this node knows it. A raised recovery epoch counts even before it is
-    /// applied, so that a lone survivor rejects the other folders from its first start.
+    /// applied, so that a lone survivor rejects the folders of the other nodes as soon as it starts.
     pub(in crate::raft) fn roster(&self) -> MemberHistory {
         let mut roster = self.state.roster();
         roster.invalidate_others(self.raft.metrics().borrow_watched().membership_config.membership());
@@ -261,7 +262,8 @@ impl Group {
     }
 }
 
-/// Turns `None`, which means that this voter lags, into `Unavailable`: the caller then uses another voter.
+/// Converts `None`, which means that this voter lags, into `Unavailable`, so that the caller tries another
+/// voter.
 fn here<T>(outcome: Result<Option<T>>) -> Result<T> {
     outcome?.ok_or_else(|| Error::Unavailable("this voter lags behind the group".into()))
 }

@@ -1,5 +1,5 @@
-//! Traits for requests between the nodes of a cluster. They are implemented outside this package, which opens
-//! no sockets.
+//! Traits for requests between the nodes of a cluster. They are implemented elsewhere, because this package
+//! opens no sockets.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ impl std::fmt::Display for NodeId {
     }
 }
 
-/// Kind of request. Each has its own connection, so that requests of one kind never wait behind those of
+/// Kind of request. Each kind has its own connection, so that requests of one kind never wait behind those of
 /// another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Channel {
@@ -48,7 +48,7 @@ pub enum CallError {
 /// Timeouts of one request, both counted from the call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CallTimeouts {
-    /// Timeout for sending the request. Once it has expired, the request is never sent.
+    /// Timeout for sending the request. A request that has not been sent by then is never sent.
     pub sending: Duration,
     /// Timeout for the arrival of the response.
     pub answer: Duration,

@@ -1,7 +1,7 @@
-//! Snapshots for members that lag too far for the log: all pairs in key order at one version, in parts of
-//! about 2 MiB. A lost part is resent, and the receiver's reply contains the number of parts that it has. A
-//! receiver that restarted gets a new snapshot from the first key. Received parts take effect only when the
-//! last one has arrived.
+//! Snapshots for members that lag too far to catch up from the log. A snapshot consists of all pairs at one
+//! version, in key order, and is sent in parts of about 2 MiB. A lost part is resent, and the receiver's
+//! reply contains the number of parts that it has received. A receiver that restarted gets a new snapshot
+//! from the first key. Received parts take effect only when the last part has arrived.
 
 use bytes::Bytes;
 
@@ -22,7 +22,7 @@ pub(in crate::raft) struct SnapshotPart {
     /// Number of earlier parts.
     pub(in crate::raft) number: u64,
     pub(in crate::raft) pairs: Vec<(Bytes, Bytes)>,
-    /// Set in the last part.
+    /// The snapshot's trailer. It is set only in the last part.
     pub(in crate::raft) ending: Option<SnapshotTrailer>,
 }
 

@@ -1,4 +1,4 @@
-//! Transfer of a whole state to a member that lags too far.
+//! Transfers the whole state to a member that lags too far to catch up from the log.
 
 pub(in crate::raft) mod message;
 pub(in crate::raft) mod payload;

@@ -1,4 +1,5 @@
-//! openraft's snapshot value: this member's state, to be sent in parts, or a received one.
+//! openraft's snapshot value: either this member's state, to be sent in parts, or a snapshot that was
+//! received.
 
 use crate::kv::engine::Version;
 use crate::kv::lsm::read::FullScan;
@@ -21,21 +22,21 @@ pub(in crate::raft) enum SnapshotPayload {
 pub(in crate::raft) struct SnapshotReader {
     transfer: u64,
     whole: FullScan,
-    // Free space below which the transfer ends, in octets.
+    // The transfer ends when the free disk space falls below this many octets.
     reserve_octets: u64,
     number: u64,
     ending: SnapshotTrailer,
 }
 
 impl SnapshotReader {
-    /// Starts a transfer of all pairs of the scan. The trailer states which log entries they include. The
-    /// transfer ends with an error when less than `reserve_octets` are free, because it prevents the deletion
-    /// of log files, which may fill the disk.
+    /// Starts a transfer of all pairs of the scan. The trailer states which log entries the pairs include.
+    /// The transfer ends with an error when less than `reserve_octets` are free, because a transfer prevents
+    /// the deletion of log files, which may fill the disk.
     pub(in crate::raft) fn new(whole: FullScan, reserve_octets: u64, ending: SnapshotTrailer) -> Self {
         Self { transfer: rand::random(), whole, reserve_octets, number: 0, ending }
     }
 
-    /// Reads the next part. Blocks.
+    /// Reads the next part. This call blocks.
     pub(in crate::raft) fn part(&mut self, vote: Vote) -> Result<SnapshotPart> {
         if !durable_fs::disk_has_free(self.whole.folder(), self.reserve_octets) {
             return Err(Error::DiskFull("the log must be purged before a snapshot is sent".into()));

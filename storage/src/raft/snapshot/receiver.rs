@@ -1,5 +1,5 @@
-//! Receives a snapshot part by part. A part that is being stored is finished even if its sender stops
-//! waiting.
+//! Receives a snapshot part by part. A part that is being stored is stored completely even if its sender
+//! stops waiting.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ struct Receiving {
     installed: Option<u64>,
 }
 
-/// Stores one part. Holds the lock meanwhile.
+/// Stores one part, and holds the receiver's lock while doing so.
 struct PartHandler {
     raft: Raft<Types, StateMachine>,
     log: LogStore,
@@ -50,7 +50,7 @@ impl SnapshotReceiver {
         Self { raft, log, trees, receiving: Arc::default() }
     }
 
-    /// Stores a part, and installs the snapshot after the last one.
+    /// Stores a part, and installs the snapshot after the last part.
     pub(in crate::raft) async fn receive(&self, part: SnapshotPart) -> Result<PartReply> {
         // The lock admits one part at a time. If a second sender starts a transfer, the parts of the first
         // sender are discarded.
@@ -106,7 +106,7 @@ impl PartHandler {
             };
             if taken.is_err() {
                 // Remove the partial snapshot to free its space at once. If the removal fails, the next
-                // transfer repeats it.
+                // transfer tries it again.
                 let _ = remove_folder(&path);
             }
             taken
@@ -140,13 +140,13 @@ struct PartialSnapshot {
 enum PartOutcome {
     More(PartialSnapshot, u64),
     Whole(ReceivedSnapshot),
-    /// The part does not fit what was received before.
+    /// The part does not continue the parts received so far.
     Refused,
 }
 
 impl PartialSnapshot {
     /// Adds a part. The first part of a transfer discards an earlier partial snapshot and starts a new tree.
-    /// Blocks.
+    /// This call blocks.
     fn take(
         before: Option<Self>,
         part: SnapshotPart,

@@ -15,8 +15,8 @@ use crate::raft::type_config::{Types, Vote};
 use crate::types::Backoff;
 
 impl Peer {
-    /// Sends a snapshot part, with retries for `SNAPSHOT_TIMEOUT` if there is no response. Returns `None` if
-    /// the receiver expects the next part.
+    /// Sends a snapshot part, and retries for up to `SNAPSHOT_TIMEOUT` if there is no response. Returns
+    /// `None` if the receiver expects the next part.
     async fn send(&self, part: SnapshotPart) -> Result<Option<Vote>, StreamingError<Types>> {
         let number = part.number;
         let call = Request::Part(part);

@@ -1,6 +1,6 @@
-//! Tracks members that receive a snapshot or catch up after one, so that the log entries they need next are
-//! kept as long as they respond. Otherwise, if the log were purged faster than a snapshot can be sent, the
-//! group would send snapshots forever.
+//! Tracks members that receive a snapshot or catch up after one, so that the log entries that such a member
+//! needs next are kept as long as the member responds. Otherwise, if the log were purged faster than a
+//! snapshot can be sent, the group would send snapshots forever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::types::Backoff;
 #[derive(Default)]
 pub(in crate::raft) struct SnapshotTransfers {
     active: Mutex<BTreeMap<u64, TransferState>>,
-    // Delays after failed transfers, until one succeeds.
+    // Backoff for each node after a failed transfer. It is kept until a transfer to that node succeeds.
     backoffs: Mutex<BTreeMap<u64, Backoff>>,
 }
 
@@ -35,7 +35,7 @@ pub(in crate::raft) struct Transfer {
 }
 
 impl SnapshotTransfers {
-    /// Registers a transfer to this node of a snapshot that includes all entries up to `index`.
+    /// Registers a snapshot transfer to `node`. The snapshot includes all entries up to `index`.
     pub(in crate::raft) fn begin(self: &Arc<Self>, node: u64, index: u64) -> Transfer {
         let transfer = rand::random();
         let receiver = TransferState { transfer, matched: index, heard: Instant::now(), is_sent: false };
@@ -43,7 +43,7 @@ impl SnapshotTransfers {
         Transfer { sending: self.clone(), node, number: transfer }
     }
 
-    /// Returns how long to wait after a failed transfer to this node. An open snapshot blocks the deletion of
+    /// Returns how long to wait after a failed transfer to `node`. An open snapshot blocks the deletion of
     /// log files, so without this delay, repeated transfers to a node that cannot store a snapshot would fill
     /// the sender's disk.
     pub(in crate::raft) fn retry_delay(&self, node: u64) -> Duration {
@@ -51,8 +51,8 @@ impl SnapshotTransfers {
         self.backoffs.lock().entry(node).or_insert(first).next_delay()
     }
 
-    /// Returns the last of openraft's indexes that may be purged: `usual`, or less if a target still needs
-    /// entries. `matching` returns the last entry that a node has confirmed.
+    /// Returns the highest index, in openraft's numbering, that may be purged: `usual`, or less if a target
+    /// still needs entries. `matching` returns the last entry that a node has confirmed.
     pub(in crate::raft) fn purge_limit(
         &self,
         usual: u64,

@@ -14,8 +14,8 @@ pub(in crate::raft) struct EntryCache {
 }
 
 impl EntryCache {
-    /// Adds entries. Above `RAFT_ENTRY_CACHE_OCTETS`, evicts the oldest of those that are durable (index up
-    /// to `durable`).
+    /// Adds entries. If the cache then exceeds `RAFT_ENTRY_CACHE_OCTETS`, evicts the oldest durable entries,
+    /// which are those with an index up to `durable`.
     pub(in crate::raft) fn push(&mut self, entries: &[LogEntry], durable: u64) {
         self.octets += entries.iter().map(octets_of).sum::<usize>();
         self.entries.extend(entries.iter().cloned());
@@ -26,13 +26,13 @@ impl EntryCache {
         }
     }
 
-    /// Keeps only entries whose index matches.
+    /// Keeps only the entries for which `keeps` accepts the index.
     pub(in crate::raft) fn retain(&mut self, keeps: impl Fn(u64) -> bool) {
         self.entries.retain(|entry| keeps(wal_index(&entry.log_id)));
         self.octets = self.entries.iter().map(octets_of).sum();
     }
 
-    /// Returns the entry with this index of the write-ahead log.
+    /// Returns the entry that has this index in the write-ahead log.
     pub(in crate::raft) fn get(&self, index: u64) -> Option<&LogEntry> {
         let first = wal_index(&self.entries.front()?.log_id);
         self.entries.get(index.checked_sub(first)? as usize)

@@ -1,4 +1,4 @@
-//! Counts the tasks that change a group's folder. Closing waits for them and admits no new ones.
+//! Counts the tasks that change a group's folder. Closing waits for them and admits no new tasks.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ struct Passed {
     is_closed: bool,
 }
 
-/// Permission to change the folder, until it is dropped.
+/// Permission to change the folder. It lasts until this value is dropped.
 pub(in crate::raft) struct GateGuard(Arc<Gate>);
 
 impl Gate {
@@ -37,7 +37,7 @@ impl Gate {
         self.state.lock().is_closed
     }
 
-    /// Admits no more tasks and waits for those inside. Blocks.
+    /// Admits no more tasks and waits until the admitted tasks have finished. This call blocks.
     pub(in crate::raft) fn close(&self) {
         let mut state = self.state.lock();
         state.is_closed = true;

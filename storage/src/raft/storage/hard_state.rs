@@ -1,7 +1,7 @@
 //! Hard state of a replica: vote, purge position, tree number and pending snapshot. The file has two equal
 //! halves with checksums. A change is written and synced to one half after the other, so a power loss leaves
 //! the old or the new state, and damage to one half loses nothing. A failed write rejects the change; a
-//! failed sync ends the process, as for the log.
+//! failed sync ends the process, as a failed sync of the log does.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -18,14 +18,15 @@ use crate::{Error, Result};
 /// Content of the file.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::raft) struct HardState {
-    /// Rises with each change.
+    /// Counter that increases with each change.
     pub(in crate::raft) change: u64,
     pub(in crate::raft) vote: Option<Vote>,
     /// The last purged entry.
     pub(in crate::raft) purged: Option<LogId>,
     /// Number of the tree with the current state.
     pub(in crate::raft) tree: u64,
-    /// Last log entry that a snapshot being installed covers. Cleared once the log starts after it.
+    /// While a snapshot is being installed, the last log entry that the snapshot covers. Cleared once the log
+    /// starts after that entry.
     pub(in crate::raft) received: Option<LogId>,
 }
 
@@ -57,8 +58,8 @@ fn path(folder: &Path) -> PathBuf {
 }
 
 impl HardStateFile {
-    /// Opens or creates the file. `Corrupt` if the content is lost. That includes a missing file beside an
-    /// existing log folder, since the log's folder is created after this file.
+    /// Opens or creates the file. `Corrupt` if the content is lost. The content also counts as lost if the
+    /// file is missing but the log's folder exists, since the log's folder is created after this file.
     pub(in crate::raft) fn open(
         files: &dyn FileSystem,
         folder: &Path,
@@ -88,7 +89,7 @@ impl HardStateFile {
         &self.held
     }
 
-    /// Changes the state durably. Blocks. A change that failed may still appear after a restart.
+    /// Changes the state durably. This call blocks. A change that failed may still appear after a restart.
     pub(in crate::raft) fn change(&mut self, change: impl FnOnce(&mut HardState)) -> Result<()> {
         let mut held = self.held.clone();
         change(&mut held);
@@ -119,7 +120,7 @@ fn open_file(files: &dyn FileSystem, folder: &Path, is_new: bool) -> Result<Arc<
     match files.open(&path, false) {
         Ok(file) if file.length()? == 2 * HALF_OCTETS as u64 => Ok(file),
         Ok(_) if is_new => {
-            // Creation was interrupted: no state was ever stored.
+            // Creation was interrupted, so no state was ever stored.
             files.remove(&path)?;
             make(files, folder)
         }
@@ -144,7 +145,7 @@ fn encode(held: &HardState) -> Vec<u8> {
     half(&wire::encode(FORMAT, held))
 }
 
-/// Returns half of a file with this record.
+/// Encodes the record as one half of the file.
 fn half(record: &[u8]) -> Vec<u8> {
     let mut half = Vec::with_capacity(HALF_OCTETS);
     half.extend_from_slice(&crc32c::crc32c(record).to_le_bytes());
@@ -164,7 +165,7 @@ fn record(half: &[u8]) -> Option<Bytes> {
 }
 
 fn read_halves(halves: &[Vec<u8>; 2], is_new: bool) -> Result<HardState> {
-    // Only a file whose creation was interrupted contains nothing but zeros.
+    // A file contains nothing but zeros only if its creation was interrupted.
     if is_new && halves.iter().flatten().all(|octet| *octet == 0) {
         return Ok(HardState::default());
     }
@@ -253,7 +254,7 @@ mod tests {
         for lose in losses {
             let disk = SimulatedDisk::default();
             drop(open(&disk));
-            // Without a log no state was ever stored.
+            // As long as there is no log, no state was ever stored, so losing the file is not an error.
             lose(&disk);
             let mut anchor = open(&disk);
             make_log(&disk);

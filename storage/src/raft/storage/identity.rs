@@ -1,7 +1,7 @@
 //! Identity of a group's folder: group, node and incarnation, a random number drawn when the folder is
 //! created. If a node restarts with an empty folder under its old id, the incarnation differs and the group
-//! rejects its votes, because the lost folder may have voted already. A folder that replaces an old copy has
-//! a slightly higher incarnation, so that all members know which of the two is newer.
+//! rejects its votes, because the node may already have voted with the lost folder. A folder that replaces an
+//! old copy has a slightly higher incarnation, so that all members know which of the two is newer.
 
 use std::path::Path;
 
@@ -24,8 +24,8 @@ const NAME: &str = "identity";
 /// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
 /// the old copy may be in use on two machines and be replaced on both.
 const SUCCESSOR_STEP: u64 = 1 << 32;
-/// Largest difference between the incarnations of two folders of which one has replaced the other: 65,536
-/// steps.
+/// Largest difference between the incarnations of two folders if one has replaced the other: 65,536 times
+/// `SUCCESSOR_STEP`.
 const SUCCESSORS: u64 = SUCCESSOR_STEP << 16;
 
 impl ReplicaIdentity {
@@ -46,9 +46,10 @@ impl ReplicaIdentity {
     }
 }
 
-/// Returns whether the folder `incarnation` has replaced the folder `old` of the same node.
+/// Returns whether the folder with `incarnation` has replaced the same node's folder with the incarnation
+/// `old`.
 pub(in crate::raft) fn has_replaced(old: u64, incarnation: u64) -> bool {
-    // 0 means no folder.
+    // Incarnation 0 means that there is no folder.
     old != 0 && (1..=SUCCESSORS).contains(&incarnation.wrapping_sub(old))
 }
 
@@ -75,7 +76,7 @@ fn make(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIdentity> {
     if path.join("log").exists() || path.join("anchor").exists() {
         return Err(Error::Corrupt(format!("{} has data but no file \"identity\"", path.display()).into()));
     }
-    // 0 means no folder.
+    // Avoid incarnation 0, which means that there is no folder.
     let incarnation = rand::random::<u64>().max(1);
     let identity = ReplicaIdentity { group: group.to_owned(), node: node.0, incarnation };
     identity.save(path)?;

@@ -24,7 +24,8 @@ pub(in crate::raft) struct LogRetention {
 
 impl LogRetention {
     /// Lets openraft purge entries that the tree's files contain, except those kept for lagging voters. Also
-    /// permits the deletion of purged log files, and removes replaced trees. Ends with the group.
+    /// permits the deletion of purged log files, and removes replaced trees. The task ends when the group
+    /// does.
     pub(in crate::raft) async fn run(self) {
         let mut ticks = tokio::time::interval(limits::RAFT_PURGE_INTERVAL);
         loop {
@@ -61,7 +62,7 @@ impl LogRetention {
         }
     }
 
-    /// Returns the last of openraft's indexes that may be purged.
+    /// Returns the highest index, in openraft's numbering, that may be purged.
     fn upto(&self, persisted: u64) -> Option<u64> {
         let usual = upto(&self.log, persisted, self.kept_octets)?;
         let metrics = self.raft.metrics();
@@ -73,8 +74,8 @@ impl LogRetention {
     }
 }
 
-/// Returns the last of openraft's indexes that may be purged. The result excludes entries that the tree still
-/// needs, and the whole segments that hold the last `kept_octets` of the log.
+/// Returns the highest index, in openraft's numbering, that may be purged. The result excludes entries that
+/// the tree still needs, and the whole segments that hold the last `kept_octets` of the log.
 fn upto(log: &LogStore, persisted: u64, kept_octets: u64) -> Option<u64> {
     let mut octets = 0;
     let segments = log.log().segments();

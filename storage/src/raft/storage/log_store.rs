@@ -1,6 +1,6 @@
 //! Implements the Raft log on the write-ahead log. All waiting appends share one sync. Entries are readable
 //! as soon as they are appended. Votes are saved only after all earlier entries are durable. Indexes in the
-//! write-ahead log are openraft's plus one.
+//! write-ahead log are one higher than openraft's indexes.
 
 use std::io;
 use std::path::Path;
@@ -31,7 +31,7 @@ struct Shared {
     gate: Arc<Gate>,
 }
 
-/// Last durable index, and the error after which nothing more is written.
+/// Last durable index, and the error, if any, that has stopped all further writes.
 #[derive(Debug, Clone, Default)]
 struct Durable {
     index: u64,
@@ -66,13 +66,14 @@ impl LogStore {
             && goes_on(&log)
         {
             // The process crashed after the log was reset to continue after the snapshot, and before the hard
-            // state recorded that.
+            // state recorded the reset.
             anchor.change(|held| held.forget(received))?;
             behind_received = Some(log);
         }
         let log = match behind_received {
             Some(log) => log,
-            // If a snapshot is pending, openraft resets the log to continue after it when it starts.
+            // If a snapshot is pending, openraft resets the log at startup, so that the log continues after
+            // the snapshot.
             None => open(held.purged)?,
         };
         let index = log.last_index();
@@ -87,7 +88,7 @@ impl LogStore {
         })))
     }
 
-    /// Call before changing the group's folder. `Closed` once the folder is being closed.
+    /// Must be called before changing the group's folder. `Closed` once the folder is being closed.
     pub(in crate::raft) fn enter(&self) -> Result<GateGuard> {
         self.0.gate.enter()
     }
@@ -96,7 +97,8 @@ impl LogStore {
         self.0.gate.is_closed()
     }
 
-    /// Waits until no task changes the folder, admits no others, and ends all waits for the log. Blocks.
+    /// Waits until no task changes the folder, admits no new tasks, and ends all waits for the log. This call
+    /// blocks.
     pub(in crate::raft) fn close(&self) {
         self.0.gate.close();
         self.0.durable.send_modify(|durable| {
@@ -146,7 +148,7 @@ impl LogStore {
         reached.failed.clone().map_or(Ok(()), Err)
     }
 
-    /// Returns the last entry of the log, or the purged entry that it continues after.
+    /// Returns the last entry of the log. If the log is empty, returns the last purged entry.
     pub(in crate::raft) fn last(&self) -> Option<LogId> {
         if let Some(last) = self.0.tail.lock().last() {
             return Some(last);
@@ -156,8 +158,8 @@ impl LogStore {
         if last.map(|last| last.index) > purged.map(|purged| purged.index) { last } else { purged }
     }
 
-    /// Reads entries of the range, at least one if there is any, until `octets` are reached. Missing entries
-    /// end the read.
+    /// Reads entries of the range until their size reaches `octets`, but at least one entry if there is any.
+    /// The read stops at the first missing entry.
     pub(in crate::raft) fn read(&self, begin: u64, end: u64, octets: usize) -> Result<Vec<LogEntry>> {
         let begin = begin.max(first_required(self.held().purged) - 1);
         let end = end.min(self.last().map_or(0, |last| last.index + 1));
@@ -171,12 +173,12 @@ impl LogStore {
                 index += 1;
                 continue;
             }
-            // Reads several at once, since files are read in order.
+            // Read several entries at once, since they are stored consecutively in the files.
             let step = (octets - total).min(limits::RAFT_REQUEST_OCTETS);
             let in_memory = self.0.tail.lock().first().map_or(u64::MAX, |first| first.index);
             let last = end.min(index + limits::RAFT_REQUEST_ENTRIES).min(in_memory);
             let read = match self.0.log.read(index + 1..=last, step) {
-                // Truncated or purged since the end of the log was determined.
+                // The entries were truncated or purged since the end of the log was determined.
                 Err(Error::NotFound(_)) => break,
                 read => read?,
             };
@@ -218,7 +220,7 @@ impl LogStore {
         (self.0.durable.borrow().index, last)
     }
 
-    /// Returns the error after which nothing more is written.
+    /// Returns the error, if any, that has stopped all further writes.
     pub(in crate::raft) fn failure(&self) -> Option<Error> {
         self.0.durable.borrow().failed.clone()
     }

@@ -8,7 +8,8 @@ use super::log_store::LogStore;
 use super::state_machine::ReplicaState;
 use crate::kv::lsm::workers::spawn;
 
-/// An open folder. Dropping it, also while the group is still being opened, closes it on a separate thread.
+/// An open folder. Dropping this value closes the folder on a separate thread, even if the group is still
+/// being opened.
 pub(in crate::raft) struct OpenFolder(Option<Open>);
 
 struct Open {
@@ -31,14 +32,14 @@ impl OpenFolder {
         Self(Some(Open { state, log, lock }))
     }
 
-    /// Closes the folder. Blocks.
+    /// Closes the folder. This call blocks.
     pub(in crate::raft) fn close_blocking(mut self) {
         if let Some(open) = self.0.take() {
             open.end();
         }
     }
 
-    /// Closes the folder. Continues if the caller stops waiting.
+    /// Closes the folder. Closing continues even if the caller stops waiting.
     pub(in crate::raft) async fn end(self) {
         if tokio::task::spawn_blocking(move || self.close_blocking()).await.is_err() {
             tracing::error!("closing a group panicked");

@@ -1,10 +1,10 @@
-//! A group's folder while the group is closed: reads and writes the generation of its data, and replaces an
-//! old copy.
+//! Works on a group's folder while the group is closed: reads and writes the generation of the folder's data,
+//! and replaces an old copy.
 //!
 //! A node raises the generation regularly, both in this folder and in a place outside its disk. So a folder
 //! with a lower generation is an old copy, which lacks entries and votes that the node has confirmed. An
 //! empty folder takes its place, and the group copies its state into that folder. Meanwhile the old copy
-//! stays beside it:
+//! stays next to the new folder:
 //!
 //! | folder | content |
 //! | --- | --- |
@@ -55,7 +55,7 @@ impl ReplicaFolder {
         self.0.join("identity").exists()
     }
 
-    /// Returns the generation of the data; `None` if no release has written one.
+    /// Returns the generation of the data; `None` if no generation has been written yet.
     pub fn generation(&self) -> Result<Option<u64>> {
         small_file::read(&self.0, GENERATION)
     }
@@ -65,7 +65,7 @@ impl ReplicaFolder {
         small_file::write(&self.0, GENERATION, &generation)
     }
 
-    /// Moves an old copy aside and puts an empty replica in its place, which has the generation
+    /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation
     /// [`Self::CURRENT`]. After a crash at any point either the old copy is still there, or
     /// [`ReplicaFolder::resume`] continues.
     pub fn replace(&self) -> Result<()> {
@@ -154,7 +154,7 @@ mod tests {
         assert!(!config.path.join("log").exists() && folder.old_copy().join("log").exists());
         let second = identity::open(&config.path, "mail", NodeId(3)).expect("reads").incarnation;
         assert!(identity::has_replaced(first, second));
-        // A crash between the two renames.
+        // Simulate a crash between the two renames.
         fs::rename(&config.path, folder.beside("unfinished")).expect("moves");
         folder.resume().expect("continues");
         assert_eq!(folder.generation().expect("reads"), Some(ReplicaFolder::CURRENT));

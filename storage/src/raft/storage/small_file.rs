@@ -1,4 +1,5 @@
-//! A record in a file of its own in a group's folder, with a checksum. It is replaced as a whole.
+//! Stores a record, with a checksum, in a file of its own in a group's folder. The file is always replaced as
+//! a whole.
 
 use std::fs;
 use std::io::{ErrorKind, Write};

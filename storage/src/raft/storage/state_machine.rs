@@ -37,7 +37,8 @@ const LONG_OCTETS: usize = 128 * 1024;
 /// How often a stalled tree is checked.
 const STALL: Duration = Duration::from_millis(5);
 
-/// Progress of this member: one more than the last applied index, and the latest version.
+/// Progress of this member. `next` is one more than the last applied index, and `version` is the latest
+/// version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::raft) struct AppliedProgress {
     pub(in crate::raft) next: u64,
@@ -51,10 +52,10 @@ pub(in crate::raft) struct ReplicaState {
     pub(in crate::raft) watches: Arc<WatchRegistry>,
     pub(in crate::raft) observer: OnceLock<Arc<dyn ReplicaObserver>>,
     pub(in crate::raft) progress: watch::Sender<AppliedProgress>,
-    /// Whether applying has stopped for good.
+    /// Whether this member has permanently stopped applying entries.
     pub(in crate::raft) has_stopped: watch::Sender<bool>,
     pub(in crate::raft) replaced: RetiredTrees,
-    /// The error that stopped applying.
+    /// The error that stopped this member from applying entries.
     pub(in crate::raft) apply_error: Mutex<Option<Error>>,
     keeper: ArcSwap<TreeWorkers>,
     applied: Mutex<AppliedState>,
@@ -123,7 +124,7 @@ impl ReplicaState {
         self.has_stopped.send_replace(true);
     }
 
-    /// Stops the tree's threads. Blocks.
+    /// Stops the tree's threads. This call blocks.
     pub(in crate::raft) fn stop(&self) {
         self.keeper.load().stop();
         self.end_watches();
@@ -135,13 +136,13 @@ impl ReplicaState {
         self.progress.send_replace(AppliedProgress { next: id.index + 1, version });
     }
 
-    /// Returns what a snapshot taken now includes. Call it only between entries.
+    /// Returns the trailer for a snapshot taken now. Must not be called while an entry is being applied.
     fn snapshot_trailer(&self) -> Option<SnapshotTrailer> {
         let applied = self.applied.lock();
         applied.last.map(|last| SnapshotTrailer { last, roster: applied.roster.clone() })
     }
 
-    /// Replaces the tree by an installed snapshot. Blocks.
+    /// Replaces the tree by an installed snapshot. This call blocks.
     fn replace(&self, complete: ReceivedSnapshot, log: &LogStore) -> Result<()> {
         let _pass = log.enter()?;
         self.keeper.load().stop();
@@ -298,7 +299,7 @@ impl RaftStateMachine<Types> for StateMachine {
             return Err(io::Error::other("not a received snapshot"));
         };
         let (tree, last) = (complete.tree, meta.last_log_id);
-        // After this change a restart opens the new tree.
+        // Once this change of the hard state is durable, a restart opens the new tree.
         let held = self.log.change(move |held| (held.tree, held.received) = (tree, last)).await;
         held.map_err(io_error)?;
         let (state, log) = (self.state.clone(), self.log.clone());
@@ -318,7 +319,8 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-/// Returns the metadata of the current state: the tree is the snapshot, so nothing is built.
+/// Returns the metadata of the current state. It builds nothing, because the tree itself serves as the
+/// snapshot.
 pub(in crate::raft) struct NoopSnapshotBuilder(SnapshotMetaOf<Types>);
 
 impl RaftSnapshotBuilder<Types> for NoopSnapshotBuilder {

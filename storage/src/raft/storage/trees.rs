@@ -1,5 +1,5 @@
-//! Trees in a group's folder: the current one, the one that a snapshot fills, and replaced ones that are
-//! still read.
+//! Trees in a group's folder: the current tree, the tree that an incoming snapshot fills, and replaced trees
+//! that still have readers.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -71,7 +71,8 @@ impl RetiredTrees {
         self.0.lock().is_empty()
     }
 
-    /// Removes the folders of trees without readers. Blocks. Failed removals are retried by the next call.
+    /// Removes the folders of trees that have no readers. This call blocks. Failed removals are retried by
+    /// the next call.
     pub(in crate::raft) fn remove_unread(&self) {
         let all = std::mem::take(&mut *self.0.lock());
         for (store, path) in all {

@@ -1,5 +1,5 @@
-//! The conformance suite of the transaction interface on groups, from every kind of node, and serializability
-//! checks while the leader changes.
+//! Runs the conformance suite of the transaction interface against groups, from every kind of node. Also
+//! checks serializability while the leader changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

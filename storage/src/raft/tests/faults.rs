@@ -59,7 +59,7 @@ impl Disks {
     }
 }
 
-/// Adds numbers until `stop` is set. Returns those that were acknowledged.
+/// Adds numbers until `stop` is set. Returns the numbers that were acknowledged.
 fn count_on(database: Database, from: u64, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<Vec<u64>> {
     tokio::spawn(async move {
         let mut acknowledged = Vec::new();
@@ -124,7 +124,7 @@ async fn majority_power_loss_keeps_acknowledged_commits() {
 
 type Trouble = fn(&SimulatedDisk);
 
-/// Disk faults, each with a part of the reason that the voter reports.
+/// Disk faults, each with a substring of the reason that the voter reports.
 const TROUBLES: [(Trouble, &str); 3] = [
     (|disk| disk.set_free_space(Some(0)), "no room"),
     (|disk| disk.cut_next_write(Some(100)), "medium error"),
@@ -148,7 +148,7 @@ async fn step_aside_and_come_back(befall: Trouble, told: &str, seed: u64) {
         assert!(trouble.contains(told), "seed {seed}: {trouble}");
         // This result depends on the free space of the real disk, which holds the trees.
         assert_eq!(group.can_reopen(), told == "no room", "{trouble}");
-        // The stopped voter uses the other voters.
+        // The stopped voter sends its requests to the other voters.
         let before = counted(&all.cluster.database(other)).await;
         count_surely(&all.cluster.database(troubled), number).await;
         assert_eq!(counted(&all.cluster.database(troubled)).await, before + 1);
@@ -193,7 +193,7 @@ async fn voter_with_corrupt_log_does_not_open() {
     all.cluster.groups[&damaged].close().await;
     all.cluster.kill(damaged);
     let disk = all.disks[&damaged].clone();
-    // The log's first file is the first one by name.
+    // `files` is sorted by name, so `files[0]` is the log's first file.
     disk.damage(|files| files[0][4000] ^= 1);
     assert!(matches!(all.open(damaged, disk).await, Err(Error::Corrupt(_))));
     count_surely(&all.cluster.database(NodeId(1)), 40).await;
@@ -211,7 +211,8 @@ async fn node_with_emptied_folder_cannot_vote() {
     let imposter = cluster.open(lost).await.expect("opens");
     wait_until(|| imposter.status().stopped_reason.is_some()).await;
     count_surely(&cluster.database(NodeId(1)), 2).await;
-    // Disconnect one of the two remaining voters: the emptied folder must not form a majority with the other.
+    // Disconnect one of the two remaining voters. The node with the emptied folder must not form a majority
+    // with the other remaining voter.
     let leader = cluster.leader().await;
     let third = *cluster.others(leader).iter().find(|node| **node != lost).expect("three");
     cluster.net.cut_off(third, &[leader, lost]);
@@ -317,7 +318,7 @@ async fn lost_majority_recovers_only_with_confirmation() {
     cluster.assert_equal().await;
 }
 
-/// Checked both for commits that the tree's files contain and for those only in the log.
+/// Checks both commits that the tree's files contain and commits that are only in the log.
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_recovery_keeps_later_commits() {
     let mut cluster = Cluster::of(3, 9).await;

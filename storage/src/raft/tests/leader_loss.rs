@@ -1,5 +1,5 @@
-//! Replacement of a disconnected leader before the election timeout, only if a majority has lost contact with
-//! it.
+//! Tests that a disconnected leader is replaced before the election timeout, but only if a majority has lost
+//! contact with it.
 
 use futures::future::join_all;
 

@@ -1,4 +1,5 @@
-//! Local replicas: members read their own state without the other nodes, and cannot commit from it.
+//! Local replicas: members read their own state without the other nodes, and cannot commit transactions that
+//! read a local replica.
 
 use bytes::Bytes;
 

@@ -47,7 +47,8 @@ async fn start(disk: &SimulatedDisk, received: LogId) -> LogStore {
     store
 }
 
-/// Crashes after `steps` disk operations of the log reset. Returns whether the reset had finished before.
+/// Crashes after `steps` disk operations of the log reset. Returns whether the reset had finished before the
+/// crash.
 async fn crash_while_told(reached: u64, steps: usize) -> bool {
     let received = log_id(TERM, 20);
     let disk = SimulatedDisk::default();

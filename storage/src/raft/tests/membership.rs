@@ -221,7 +221,8 @@ async fn watch_fires_on_every_node() {
     }
 }
 
-/// Node 5 is down during the replacement, so it knows the later leader only by its old copy.
+/// Node 5 is down while node 4 replaces its folder. So when node 4 later leads, node 5 knows only the
+/// incarnation of node 4's old copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_old_copy_votes_and_leads_again() {
     let mut cluster = Cluster::of(5, 6).await;
@@ -247,7 +248,7 @@ async fn replaced_old_copy_votes_and_leads_again() {
 
 async fn until_led_by(cluster: &Cluster, node: NodeId) {
     while cluster.leader().await != node {
-        // Another election may come between.
+        // Ignore errors, because another election may interfere with the transfer.
         let _ = cluster.groups[&node].transfer(node).await;
     }
 }

@@ -23,7 +23,7 @@ use super::{ElectionTiming, Group, GroupConfig, GroupRegistry, NodeId, RemoteEng
 use crate::kv::{Database, Transaction};
 use crate::{Error, Result};
 
-/// Shorter than a server's, for fast tests.
+/// Shorter timeouts than a server uses, so that tests run fast.
 const TIMING: ElectionTiming = ElectionTiming {
     heartbeat: Duration::from_millis(60),
     election_min: Duration::from_millis(300),
@@ -194,7 +194,7 @@ async fn wait_until(mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// Runs a membership change and repeats it as long as the error asks for that.
+/// Runs a membership change and retries it as long as the error is one that asks for a retry.
 async fn until_done(change: impl AsyncFn() -> Result<()>) {
     let begun = Instant::now();
     loop {

@@ -1,4 +1,5 @@
-//! Simulated network that disconnects nodes and delays, reorders and loses responses, by a seed.
+//! Simulated network that disconnects nodes and that delays, reorders and loses responses. A seed determines
+//! the faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -105,7 +106,7 @@ impl Net {
         self.0.lock().holds_parts = holds;
     }
 
-    /// Blocks log entries to the node; all other requests pass.
+    /// Blocks log entries that are sent to the node; all other requests pass.
     pub(super) fn stall_log(&self, node: Option<NodeId>) {
         self.0.lock().stalled = node;
     }

@@ -1,5 +1,6 @@
-//! Messages between nodes keep the octets that released versions send and expect: neighbouring releases run
-//! side by side during an upgrade. The same encodings are on disk, in logs and snapshots.
+//! Tests that messages between nodes keep the encoding that released versions send and expect, because
+//! neighbouring releases run side by side during an upgrade. The same encodings are on disk, in logs and
+//! snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};
 

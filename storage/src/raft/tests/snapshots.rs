@@ -1,4 +1,4 @@
-//! Snapshots: voters that lag too far for the log.
+//! Snapshots: voters that lag too far to catch up from the log.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -45,7 +45,7 @@ async fn leave_behind(cluster: &Cluster, upto: u64) -> NodeId {
     behind
 }
 
-/// Writes small values until `holds` accepts the first indexes of the node's log files.
+/// Writes small values until `holds` returns true for the list of the first indexes of the node's log files.
 async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&[u64]) -> bool) {
     let (begun, mut number) = (Instant::now(), 0);
     loop {
@@ -64,7 +64,7 @@ async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&
     }
 }
 
-/// Also deletes files that contain a value that is still live. The value is relocated first.
+/// A file is deleted even if it contains a value that is still live. The value is relocated first.
 #[tokio::test(flavor = "multi_thread")]
 async fn unneeded_raft_log_files_are_deleted() {
     let cluster = Cluster::of(3, 4).await;
@@ -248,7 +248,7 @@ async fn voter_killed_during_snapshot_keeps_old_state() {
     let others = cluster.groups[&cluster.leader().await].status().applied_entries;
     wait_until(|| group.status().applied_entries >= others).await;
     cluster.assert_equal().await;
-    // Afterwards it works like any other voter, also after a restart.
+    // Afterwards the node works like any other voter, even after a restart.
     drop(group);
     cluster.kill(behind);
     let group = cluster.open(behind).await.expect("opens");

@@ -126,7 +126,7 @@ fn append_results_arrive_in_order() {
     let log = open(&disk).expect("opens");
     let (done, outcomes) = mpsc::channel();
     disk.cut_next_write(Some(500));
-    // The second and third append are taken by the writer together.
+    // The writer takes the second and the third append in one batch.
     let held = disk.freeze();
     for (index, octets) in [(1, 100), (2, 100), (3, 1000)] {
         let done = done.clone();
@@ -137,7 +137,7 @@ fn append_results_arrive_in_order() {
     assert_eq!(outcomes.iter().collect::<Vec<_>>(), [(1, true), (2, true), (3, false)]);
 }
 
-/// Parts of a failed write must never be taken for an entry or for damage to one.
+/// Parts of a failed write must never be taken for an entry or for a damaged entry.
 #[test]
 fn partial_write_leaves_no_entry() {
     // Shorter cuts would hit the sync marker instead.
@@ -173,7 +173,7 @@ fn partial_end_marker_is_not_corruption() {
     }
 }
 
-/// The failed marker cannot be erased, so the log closes although no caller waits.
+/// The failed marker cannot be erased, so the log closes even though no caller is waiting for a result.
 #[test]
 fn failed_end_marker_closes_log() {
     // If the marker was written before the power loss, nothing fails.
@@ -228,8 +228,8 @@ fn log_opens_if_failed_file_reappears() {
     }
 }
 
-/// After a truncation of the entries before it, a file whose creation failed must not reappear, because it
-/// would leave a gap.
+/// A file that could not be created must not reappear after the entries before it were truncated, because the
+/// log would then have a gap.
 #[test]
 fn failed_file_stays_absent_after_truncation() {
     for seed in 0..50 {
@@ -310,7 +310,7 @@ proptest! {
         // No sector may be all zeros, since that would look like a torn write.
         let payload: Vec<u8> = payload(1, length).iter().map(|octet| octet | 1).collect();
         append(&log, vec![Entry { payload: payload.into(), ..entry(1, 0) }]).expect("appends");
-        // Immediately, so usually before the writer writes a sync marker.
+        // Kill the process immediately, which is usually before the writer writes a sync marker.
         let disk = disk.kill_process();
         drop(log);
         let bit = bit % (8 * (HEADER_OCTETS + length));

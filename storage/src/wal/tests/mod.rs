@@ -108,7 +108,7 @@ fn truncated_entries_never_return() {
     (1..=40).for_each(|index| drop(append(&log, vec![entry(index, 500)]).expect("appends")));
     truncate(&log, 12).expect("truncates");
     assert_eq!(log.last_index(), 12);
-    // Entries of another length, which only partly overwrite the old ones.
+    // Append entries of a different length, which only partly overwrite the old ones.
     (13..=20).for_each(|index| drop(append(&log, vec![entry(index, 100)]).expect("appends")));
     let before = read_all(&log);
     drop(log);
@@ -179,7 +179,7 @@ fn purge_keeps_unexamined_files() {
     let places: Vec<Position> =
         (1..=10).map(|index| append(&log, vec![entry(index, 1000)]).expect("appends")[0]).collect();
     let looked_at = log.segments();
-    // Meanwhile the next file is started, and the one before it contains only entries that may be purged.
+    // Meanwhile the next file is started, and the previous file contains only entries that may be purged.
     append(&log, vec![entry(11, SEGMENT_OCTETS as usize)]).expect("appends");
     let finished = looked_at.iter().zip(looked_at.iter().skip(1)).map(|(segment, _)| segment.first_index);
     log.purge(10, &finished.collect()).expect("purges");
