@@ -1,4 +1,4 @@
-//! Metrics of mail, logins and commands. They are recorded through the facade `metrics`, which drops them if
+//! Metrics of mail, logins and commands. They are recorded through the `metrics` crate, which drops them if
 //! the process has no recorder. Labels have fixed values and never contain text from a client.
 
 use std::time::Duration;
@@ -39,7 +39,8 @@ const REFUSALS: [&str; 9] = [
     "unknown_recipient",
 ];
 
-/// Describes the metrics to the recorder, and creates those that may stay at zero.
+/// Describes the metrics to the recorder. Also registers, with the value zero, the metrics that might
+/// otherwise never be recorded.
 pub fn describe() {
     describe_counter!(ACCEPTED, "Messages accepted over SMTP and LMTP");
     describe_counter!(REFUSED, "Negative replies to SMTP and LMTP clients, by class of reason");
@@ -121,12 +122,13 @@ pub(crate) fn judged(action: Action) {
     counter!(VERDICTS, "action" => action.name()).increment(1);
 }
 
-/// Counts a recipient that is refused by `limit`, one of those in [`describe`].
+/// Counts a recipient that a rate limit has refused. `limit` is one of the label values that [`describe`]
+/// lists.
 pub(crate) fn rate_limit_reached(limit: &'static str) {
     counter!(RATE_LIMITED, "limit" => limit).increment(1);
 }
 
-/// Counts a DNS list that has just been switched on or off.
+/// Updates the number of DNS lists that are switched off, after one list was switched on or off.
 pub(crate) fn dns_list_switched(is_on: bool) {
     gauge!(DNS_LISTS_OFF).increment(if is_on { -1 } else { 1 });
 }
@@ -172,17 +174,17 @@ fn count_delivery(target: &DeliveryTarget, result: &'static str) {
     counter!(DELIVERIES, "destination" => destination, "result" => result).increment(1);
 }
 
-/// Counts a message of an account that has reached its limit of recipients.
+/// Counts a message that was refused because the sending account has reached its daily limit of recipients.
 pub(crate) fn sending_limit_reached() {
     counter!(SENDING_LIMIT).increment(1);
 }
 
-/// Counts a message of an account that the filters call spam or malware.
+/// Counts a message that an account has submitted and that the filters classify as spam or malware.
 pub(crate) fn outgoing_spam() {
     counter!(OUTGOING_SPAM).increment(1);
 }
 
-/// Counts an account that has sent too much spam.
+/// Counts an account that was suspended for sending too much spam.
 pub(crate) fn account_suspended() {
     counter!(SUSPENDED).increment(1);
 }
@@ -192,7 +194,7 @@ pub(crate) fn handed_over() {
     counter!(HANDED_OVER).increment(1);
 }
 
-/// Counts a login over `protocol`, one of those in [`describe`].
+/// Counts a login attempt. `protocol` is one of the label values that [`describe`] lists.
 pub fn login_ended(protocol: &'static str, outcome: &Result<Accepted, LoginError>) {
     let result = match outcome {
         Ok(Accepted::Continue(_)) => return,

@@ -1,4 +1,5 @@
-//! Mail that misuses the server: forwarding loops, reports to others, forged trace fields, too many recipients.
+//! Tests with mail that misuses the server: forwarding loops, DSNs to third parties, forged trace fields, too
+//! many recipients.
 
 use sterna_gateway::deliver::Envelope;
 use sterna_storage::kv::record::Record;

@@ -532,7 +532,8 @@ async fn sender_receives_report_for_missing_message() {
     };
     put(remote_recipient(), Timestamp::from_secs(0)).await;
     until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    // A missing body is not the recipient's fault, so a new message is retried and does not fail at once.
+    // A missing body is not the recipient's fault, so the delivery of a recently queued message is retried
+    // and does not fail at once.
     let bob = DeliveryTarget::Local { account: house.bob.id, domain: house.bob.domain };
     let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, Timestamp::now());
     put(bob, Timestamp::now()).await;
@@ -541,7 +542,8 @@ async fn sender_receives_report_for_missing_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// Otherwise a node that takes over the entry while the report is being created would send the message again.
+/// The accepted recipients must be stored first. Otherwise a node that takes over the entry while the report
+/// is being created would send the message again.
 #[tokio::test]
 async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
@@ -587,7 +589,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// Accepts one message after another. Sets `is_away` while the first one is being received.
+/// Accepts one message after another. Sets `is_away` while the first message is being received.
 async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
     for is_first in std::iter::once(true).chain(std::iter::repeat(false)) {
         let (connection, _) = listener.accept().await.expect("accepts");
@@ -650,7 +652,8 @@ async fn sender_receives_report_for_unreadable_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// During an upgrade the nodes run two different releases, so a newer node may be able to read the entry.
+/// The entry must not be put on hold. During an upgrade the nodes run two different releases, so a newer node
+/// may be able to read it.
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
     let house = TestQueue::new(1, &[]).await;

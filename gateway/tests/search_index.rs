@@ -1,5 +1,5 @@
-//! Checks that random searches find the same messages with the index, without it, after its parts were
-//! merged, and after its objects were lost.
+//! Checks that random searches find the same messages in four situations: with the index, without the index,
+//! after index parts were merged, and after the index's objects were lost.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -151,7 +151,7 @@ impl TestMailbox {
         parts.iter().map(IndexPart::messages).sum()
     }
 
-    /// Searches every message for the needles. Returns the matches of each.
+    /// Searches every message for the needles. Returns the matching messages for each needle.
     async fn search_directly(&self, needles: &[(TextNeedle, bool)]) -> Vec<UidSet> {
         let MailboxKey { account, mailbox } = self.mailbox;
         let mut matches = vec![UidSet::new(); needles.len()];
@@ -183,7 +183,8 @@ impl TestMailbox {
         matches
     }
 
-    /// Compares random searches with the index to direct ones. Returns how many messages the index covers.
+    /// Runs random searches with and without the index, and compares the results. Returns how many messages
+    /// the index covers.
     async fn compare(&mut self) -> u64 {
         let mut needles = vec![("".to_owned(), true), ("ann@".to_owned(), true), ("ann@".to_owned(), false)];
         for _ in 0..60 {

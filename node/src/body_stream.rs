@@ -1,5 +1,5 @@
-//! Streams a message body to a client. Long bodies are read ahead of a slow client, with memory from the
-//! node's budget; when the budget is short, less is read ahead.
+//! Streams a message body to a client. For a long body, data is read ahead into memory from the node's
+//! budget. When little of the budget is free, less is read ahead.
 
 use std::ops::Range;
 
@@ -11,8 +11,8 @@ use sterna_storage::Result;
 use sterna_storage::limits::{BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS};
 use sterna_storage::mailstore::MessageReader;
 
-/// Starts a stream of the given range, cut at the end of the message. Returns once its first octets are
-/// loaded. Dropping the stream releases its part of the budget.
+/// Starts a stream of the given range. A range that extends beyond the end of the message is shortened.
+/// Returns once the first octets are loaded. Dropping the stream releases its part of the budget.
 pub(crate) async fn begin(
     message: &MessageReader,
     range: Range<u64>,

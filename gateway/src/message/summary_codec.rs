@@ -21,8 +21,8 @@ impl<'a> Summary<'a> {
         self.encode_within(limits::SUMMARY_OCTETS)
     }
 
-    /// Returns the stored form, even if it exceeds [`limits::SUMMARY_OCTETS`]. It is a few megabytes long at
-    /// most, because the number of parts and fields is limited.
+    /// Returns the stored form, even if it exceeds [`limits::SUMMARY_OCTETS`]. The stored form is a few
+    /// megabytes long at most, because the number of parts and fields is limited.
     pub fn encode_whole(&self) -> Bytes {
         self.encode_within(usize::MAX).unwrap_or_default()
     }
@@ -103,7 +103,7 @@ fn read_address<'a>(reader: &mut Reader<'a>) -> Option<HeaderAddress<'a>> {
     Some(HeaderAddress { name, route, mailbox, host })
 }
 
-/// Writes an octet with one bit for each text that is present, then those texts.
+/// Writes one octet of flags that say which of the texts are present, followed by the texts that are present.
 fn put_texts(out: &mut Vec<u8>, texts: &[&Option<HeaderText<'_>>]) {
     out.push(texts.iter().enumerate().fold(0, |mask, (bit, text)| mask | u8::from(text.is_some()) << bit));
     texts.iter().filter_map(|text| text.as_deref()).for_each(|text| put_octets(out, text));
@@ -245,7 +245,8 @@ fn put_octets(out: &mut Vec<u8>, octets: &[u8]) {
     out.extend_from_slice(octets);
 }
 
-/// Reads what the functions above wrote; returns `None` for invalid input.
+/// Reads the values that the `put_` functions of this module write. Its methods return `None` for invalid
+/// input.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -267,8 +268,8 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// Reads the length of a list, where each item takes at least one octet. Rejects lengths beyond the
-    /// remaining input, so that they cannot cause large allocations.
+    /// Reads the number of items in a list. Each item takes at least one octet, so a number greater than the
+    /// length of the remaining input is rejected. This prevents large allocations.
     fn count(&mut self) -> Option<usize> {
         let count = usize::try_from(self.number()?).ok()?;
         (count <= self.0.len()).then_some(count)

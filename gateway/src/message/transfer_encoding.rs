@@ -1,6 +1,6 @@
 //! Decodes Content-Transfer-Encoding (RFC 2045 §6) piece by piece, so that FETCH BINARY of a large attachment
-//! needs memory for one piece only. Never fails: invalid base64 is skipped, invalid quoted-printable kept as
-//! it is (RFC 2045 §6.7 and §6.8, RFC 7103 §8.2).
+//! needs memory for one piece only. Never fails: invalid base64 is skipped, and invalid quoted-printable is
+//! kept as it is (RFC 2045 §6.7 and §6.8, RFC 7103 §8.2).
 
 use super::charset::is_wide;
 use super::structure::{Encoding, Kind, Part};
@@ -36,9 +36,9 @@ impl Decoder {
         Self { transfer: TransferState::Identity, line_ends: None }
     }
 
-    /// As [`Self::new`], for FETCH BINARY: also ends every line of text in CRLF, whatever the encoder did
-    /// (RFC 9051 §7.5.2). Line endings are not changed in charsets where an LF octet may be part of a
-    /// character.
+    /// Like [`Self::new`], but for FETCH BINARY: the decoder also makes every line of a text part end in
+    /// CRLF, whichever line endings the encoder used (RFC 9051 §7.5.2). Line endings are not changed in
+    /// charsets where an LF octet may be part of a character.
     pub fn for_part(part: &Part<'_>) -> Option<Self> {
         let has_lines = part.kind == Kind::Text && !is_wide(part.parameter("charset").unwrap_or_default());
         let line_ends = has_lines.then(CrlfRepair::default);
@@ -65,7 +65,7 @@ impl Decoder {
         }
     }
 
-    /// Ends the input: appends what is still pending.
+    /// Ends the input, and appends any output that the decoder has held back.
     pub fn finish(mut self, out: &mut Vec<u8>) {
         let start = out.len();
         match &mut self.transfer {
@@ -140,7 +140,8 @@ fn flush_base64(bits: &mut u32, digits: &mut u8, out: &mut Vec<u8>) {
     (*bits, *digits) = (0, 0);
 }
 
-/// Maximum white space held back until it is known whether the line ends there, in octets.
+/// Maximum number of white space octets that the decoder holds back while it does not know yet whether they
+/// are at the end of a line.
 const HELD_OCTETS: usize = 1000;
 
 #[derive(Debug, Clone, Default)]
@@ -158,7 +159,8 @@ enum Escape {
     Equals,
     /// After `=` and one hexadecimal digit.
     Digit(u8),
-    /// After `=` and white space or CR, which are held back: a soft line break if LF follows.
+    /// After `=` and white space or CR. These octets are held back, because they are a soft line break if LF
+    /// follows.
     Soft,
 }
 
@@ -199,7 +201,7 @@ impl QuotedPrintable {
         }
     }
 
-    /// Writes an invalid escape as it is.
+    /// Copies an invalid escape sequence to the output unchanged.
     fn give_up(&mut self, out: &mut Vec<u8>) {
         match std::mem::take(&mut self.escape) {
             Escape::Equals | Escape::Soft => out.push(b'='),
@@ -224,7 +226,7 @@ struct CrlfRepair {
 }
 
 impl CrlfRepair {
-    /// Repairs `out` from `start` on.
+    /// Inserts the missing CRs into `out[start..]`.
     fn fix(&mut self, start: usize, out: &mut Vec<u8>) {
         let mut previous_cr = self.after_cr;
         let mut missing = 0;

@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::dns::Resolver;
 use crate::limits;
 
-/// Returns the text of the policy at this host, which must have a valid certificate.
+/// Fetches the text of the policy from this host. The host must have a valid certificate.
 pub(super) async fn fetch(
     resolver: &Resolver,
     tls: Arc<ClientConfig>,

@@ -1,5 +1,5 @@
-//! MTA-STS (RFC 8461): domains publish by HTTPS which mail hosts they have, and that mail must reach these
-//! hosts by TLS with a valid certificate.
+//! MTA-STS (RFC 8461): a domain publishes a policy by HTTPS. The policy lists the domain's mail hosts, and
+//! requires senders to use TLS and to verify the certificates of these hosts.
 //!
 //! Reading order: [`policy`] (what a domain publishes), `fetch` (the HTTPS request), [`StsPolicies`] (the
 //! policy that applies to a domain now).

@@ -1,5 +1,5 @@
-//! Finds the policy that applies to a domain: the announced policy, or the cached one while the announced
-//! policy cannot be fetched.
+//! Finds the MTA-STS policy that applies to a domain. That is the policy that the domain announces in DNS, or
+//! the cached policy while the announced one cannot be fetched.
 
 use std::io;
 use std::sync::Arc;
@@ -26,12 +26,12 @@ pub struct StsPolicies {
     /// Result of the last lookup for each domain, cached for a minute. Concurrent deliveries wait for the
     /// same lookup.
     current: AsyncCache<DomainName, Option<Arc<Policy>>>,
-    /// Domains that were asked for their policy in the last minutes, with or without success.
+    /// Domains for which a fetch of the policy was attempted in the last few minutes, successfully or not.
     fetched: Cache<DomainName, ()>,
 }
 
 impl StsPolicies {
-    /// `tls` is for policy hosts and mail hosts. `port` is 443 except in tests.
+    /// `tls` is used for connections both to policy hosts and to mail hosts. `port` is 443 except in tests.
     pub fn new(resolver: Resolver, store: PolicyCache, tls: VerifiedTls, port: u16) -> Self {
         let current = AsyncCache::builder()
             .max_capacity(limits::STS_DOMAINS)
@@ -44,7 +44,7 @@ impl StsPolicies {
         Self { resolver, store, tls, port, current, fetched }
     }
 
-    /// Returns the TLS settings for hosts of a policy.
+    /// Returns the TLS settings for connections to the mail hosts that a policy lists.
     pub fn tls(&self) -> &VerifiedTls {
         &self.tls
     }

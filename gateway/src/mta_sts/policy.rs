@@ -8,7 +8,7 @@ const MAX_AGE_SECONDS: u64 = 31_557_600;
 /// A domain's policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
-    /// What it requires.
+    /// What the policy requires of senders.
     pub mode: Mode,
     /// Names of the mail hosts; `*.` at the beginning stands for one label.
     pub hosts: Vec<String>,
@@ -19,7 +19,7 @@ pub struct Policy {
 /// What a policy requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// TLS with a valid certificate, to the hosts of the policy.
+    /// `enforce`: mail may go only to the hosts that the policy lists, over TLS with a valid certificate.
     Enforce,
     /// `testing`: TLS is not required, but failures are reported.
     Testing,
@@ -63,7 +63,8 @@ impl Policy {
     }
 }
 
-/// Returns the policy id that the TXT records at `_mta-sts` state; `None` if there is no valid one, or several.
+/// Returns the policy id from the TXT records at `_mta-sts`. Returns `None` unless exactly one record is
+/// valid.
 pub fn announced_id(records: &[Vec<u8>]) -> Option<String> {
     let is_version = |record: &&Vec<u8>| {
         record.strip_prefix(b"v=STSv1").is_some_and(|rest| rest.trim_ascii_start().starts_with(b";"))

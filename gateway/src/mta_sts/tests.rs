@@ -1,4 +1,4 @@
-//! Tests of fetching and caching policies, from HTTPS servers on loopback.
+//! Tests of fetching and caching policies. The policies come from HTTPS servers on loopback.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::net::VerifiedTls;
 
 const POLICY: &str = "version: STSv1\nmode: enforce\nmx: mx.a.test\nmax_age: 86400\n";
 
-/// A server for policies. Its answer can change.
+/// An HTTPS server that serves a policy. A test can change its response.
 struct PolicyServer {
     answer: Arc<Mutex<String>>,
     requests: Arc<Mutex<usize>>,
@@ -106,7 +106,8 @@ async fn policy_is_cached_for_all_nodes() {
     server.set("200 OK", "text/plain", &POLICY.replace("enforce", "none"));
     let renewed = node("2").await.policy(&domain()).await.expect("a policy");
     assert_eq!(renewed.mode, Mode::None);
-    // The domain has moved, and its policy is read again although the id is the same.
+    // The domain has moved to other mail hosts. Its policy is fetched again although the policy id is
+    // unchanged.
     server.set("200 OK", "text/plain", &POLICY.replace("mx.a", "new.a"));
     let moved = node("2").await.renewed_policy(&domain()).await.expect("a policy");
     assert!(moved.allows("new.a.test"));

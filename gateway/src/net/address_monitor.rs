@@ -24,7 +24,7 @@ enum Seen {
         address: IpAddr,
         clients: usize,
     },
-    /// Addresses differ, or the warning was logged.
+    /// No more clients need to be counted, because their addresses differ or the warning was already logged.
     Decided,
 }
 
@@ -45,7 +45,8 @@ impl AddressMonitor {
         }
     }
 
-    /// Returns true once, when enough clients have come and their addresses seem to be hidden.
+    /// Counts a client. Returns true only once, when enough clients have connected to suggest that their real
+    /// addresses are hidden.
     fn is_hidden(&self, client: IpAddr) -> bool {
         // Programs on this machine, such as monitoring, say nothing about the addresses of other clients.
         if client.is_loopback() {
@@ -68,8 +69,8 @@ impl AddressMonitor {
     }
 }
 
-/// Returns whether an address is of a private network (RFC 1918, RFC 4193) or behind a provider's NAT (RFC
-/// 6598).
+/// Returns whether an address is in a private network (RFC 1918, RFC 4193) or in the range for carrier-grade
+/// NAT (RFC 6598).
 fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => {
@@ -84,7 +85,7 @@ fn is_private(address: IpAddr) -> bool {
 mod tests {
     use super::*;
 
-    /// Returns after how many clients the warning is logged, if at all.
+    /// Returns the number of clients after which the warning is logged; `None` if it is never logged.
     fn warned_after(shared: &[&str], clients: impl Iterator<Item = &'static str>) -> Option<usize> {
         let monitor = AddressMonitor::new(shared.iter().map(|one| one.parse().expect("a network")).collect());
         let warnings: Vec<usize> = clients

@@ -42,7 +42,7 @@ impl WatchedPair {
         Some(loaded.map(|key| self.current = Some(key)))
     }
 
-    /// Makes the next [`Self::refresh`] load the files in any case.
+    /// Makes the next [`Self::refresh`] load the files even if they are unchanged.
     pub(super) fn forget(&mut self) {
         self.seen = None;
     }

@@ -1,4 +1,5 @@
-//! Where the server's certificates come from: files, and an authority that issued them to this installation.
+//! The sources of the server's certificates: files, and a certificate authority that issues certificates to
+//! this installation.
 
 use std::sync::Arc;
 
@@ -9,17 +10,19 @@ use super::certificate_files::WatchedPair;
 /// Certificates from an authority.
 #[derive(Debug, Default)]
 pub struct IssuedCertificates {
-    /// The first one is for clients that request no name or an unknown one.
+    /// The certificates. The first one is presented to clients that request no server name or an unknown
+    /// name.
     pub keys: Vec<Arc<CertifiedKey>>,
-    /// Whether they replace the default certificate from files. That certificate is then used only while
-    /// `keys` is empty.
+    /// Whether the issued certificates replace the default certificate that was loaded from files. If so, the
+    /// certificate from files is used only while `keys` is empty.
     pub replace_default: bool,
 }
 
 /// All certificates of the server.
 #[derive(Debug)]
 pub(super) struct CertificateSources {
-    /// The default certificate, then the others; empty if it was not loaded from files.
+    /// The files of the default certificate, followed by the files of the other certificates. Empty if the
+    /// default certificate was not loaded from files.
     pub(super) pairs: Vec<WatchedPair>,
     pub(super) issued: IssuedCertificates,
 }

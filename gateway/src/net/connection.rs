@@ -49,12 +49,12 @@ pub struct Connection {
     pub peer: SocketAddr,
     /// Local address.
     pub local: SocketAddr,
-    /// Counts the client when it first sends something.
+    /// The monitor that counts the client's address when the client first sends data.
     monitor: Option<AddressMonitor>,
     /// Set once the client has started compression.
     deflate: Option<Box<Deflate>>,
     permit: Option<ConnectionPermit>,
-    /// Sent to the client if the connection is evicted.
+    /// The reply that the client gets if the connection is evicted.
     busy_reply: &'static [u8],
 }
 
@@ -235,8 +235,8 @@ impl Stream {
         Some(NegotiatedTls { version, cipher })
     }
 
-    /// Returns the value of the channel binding `tls-exporter` (RFC 9266 §2). `None` before TLS 1.3, where it would need
-    /// an extension that not all clients have.
+    /// Returns the value of the channel binding `tls-exporter` (RFC 9266 §2). Returns `None` for TLS versions
+    /// older than 1.3, where the binding needs an extension that not all clients support.
     pub fn tls_exporter(&self) -> Option<[u8; 32]> {
         let Inner::Tls(stream) = &self.0 else { return None };
         let (_, session) = stream.get_ref();

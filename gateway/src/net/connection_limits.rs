@@ -1,11 +1,12 @@
-//! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network. Providers
-//! assign networks of different sizes to a customer, so a /64, a /56 and a /48 have a limit each.
+//! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network.
+//! Providers assign networks of different sizes to a customer, so there are separate limits for each /64, /56
+//! and /48.
 //!
-//! After a login a connection counts towards the limit of its account instead, so that all people of an
-//! office can share an address.
+//! After a login, a connection counts towards the limit of its account instead of the limit of its source, so
+//! that everyone in an office can share one address.
 //!
-//! At the total limit a new connection evicts an idle connection of the network with the most connections, so
-//! that no client can lock others out of the port.
+//! When the total limit is reached, a new connection evicts an idle connection of the network with the most
+//! connections, so that no client can lock others out of the port.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -32,7 +33,8 @@ struct Inner {
     per_source: usize,
     /// Networks in which many clients share an address: `per_source` does not apply there.
     shared_sources: Arc<[Network]>,
-    /// Whether a source at its limit loses an idle connection instead of being refused.
+    /// Whether a new connection from a source that is at its limit evicts an idle connection of that source,
+    /// instead of being refused.
     replaces_in_source: bool,
     held: Mutex<Held>,
     whole: Option<ConnectionLimits>,
@@ -41,24 +43,24 @@ struct Inner {
 #[derive(Debug, Default)]
 struct Held {
     next: u64,
-    /// In order of arrival.
+    /// The open connections, in order of arrival.
     connections: BTreeMap<u64, OpenConnection>,
-    /// Connections of each source; entries at 0 are removed.
+    /// Number of connections of each source. An entry is removed when it reaches 0.
     networks: HashMap<Network, usize>,
-    /// Connections of each account. A connection is counted either here or in `networks`.
+    /// Number of connections of each account. A connection is counted either here or in `networks`.
     accounts: HashMap<AccountId, usize>,
     /// Idle connections of the busiest networks, as found by the last search through all connections. The
     /// last element is evicted next.
     evictable: Vec<u64>,
-    /// How many more clients are refused without a new search if `evictable` has no connection to evict for
-    /// them.
+    /// Number of further clients that can be refused without a new search for idle connections, if
+    /// `evictable` has no connection to evict for them.
     uses: usize,
 }
 
 #[derive(Debug)]
 struct OpenConnection {
     peer: IpAddr,
-    /// The account that the connection is counted for instead of its source.
+    /// If set, the connection counts towards the limit of this account instead of the limit of its source.
     account: Option<AccountId>,
     eviction: Eviction,
 }
@@ -94,7 +96,7 @@ impl Held {
         self.connections.insert(number, connection);
     }
 
-    /// Returns `None` if the connection was evicted.
+    /// Removes a connection from the counts and returns it. Returns `None` if it was already evicted.
     fn remove(&mut self, number: u64) -> Option<OpenConnection> {
         let removed = self.connections.remove(&number)?;
         match removed.account {
@@ -106,7 +108,8 @@ impl Held {
         Some(removed)
     }
 
-    /// Counts the connection for this account, or for its source.
+    /// Counts the connection towards the limit of `account`, or towards the limit of its source if `account`
+    /// is `None`.
     fn recount(&mut self, number: u64, account: Option<AccountId>) {
         if let Some(connection) = self.remove(number) {
             self.insert(number, OpenConnection { account, ..connection });
@@ -146,8 +149,8 @@ impl Held {
         false
     }
 
-    /// Refills `evictable`. The number of connections that it keeps grows with the number of open
-    /// connections, so that the average cost of the search per client stays constant.
+    /// Refills `evictable` by searching all connections. The more connections are open, the more candidates
+    /// the search keeps, so that its average cost per client stays constant.
     fn find_evictable(&mut self) {
         let idle = self.connections.iter().filter(|(_, one)| !one.eviction.is_protected());
         let mut idle: Vec<_> =
@@ -200,19 +203,19 @@ impl ConnectionLimits {
     }
 
     /// Returns new limits with the same values, except that clients in these networks are not limited per
-    /// source: many of them share an address.
+    /// source, because many of them share an address.
     pub fn with_shared_sources(&self, networks: Arc<[Network]>) -> Self {
         Self::from_inner(Inner { shared_sources: networks, ..self.inner.without_connections() })
     }
 
-    /// Returns new limits with the same values. Their connections also count towards `whole`, which several
-    /// listeners can share.
+    /// Returns new limits with the same values. Connections under the new limits also count towards `whole`,
+    /// which several listeners can share.
     pub fn with_shared_total(&self, whole: &Self) -> Self {
         Self::from_inner(Inner { whole: Some(whole.clone()), ..self.inner.without_connections() })
     }
 
-    /// Returns new limits with the same values. If a source is at its limit, a new connection evicts that
-    /// source's oldest idle connection.
+    /// Returns new limits with the same values, except that a new connection from a source at its limit
+    /// evicts that source's oldest idle connection.
     pub fn replacing_in_source(&self) -> Self {
         Self::from_inner(Inner { replaces_in_source: true, ..self.inner.without_connections() })
     }
@@ -221,7 +224,7 @@ impl ConnectionLimits {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Returns a permit for a connection from `peer`, or `None` at a limit.
+    /// Returns a permit for a connection from `peer`, or `None` if a limit is reached.
     pub fn acquire(&self, peer: IpAddr) -> Option<ConnectionPermit> {
         self.admit(peer, Eviction::default())
     }
@@ -277,9 +280,10 @@ impl ConnectionPermit {
         &self.eviction
     }
 
-    /// Counts the connection for the account instead of its source, up to [`ACCOUNT_CONNECTIONS`]. Further
-    /// connections of the account remain counted for their source. Returns false if such a connection uses
-    /// the part of the source's limit that is reserved for other accounts; its login must then be refused.
+    /// Counts the connection towards the account's limit of [`ACCOUNT_CONNECTIONS`] instead of the limit of
+    /// its source. Further connections of the account still count towards the limit of their source. Returns
+    /// false if such a connection uses the part of the source's limit that is reserved for other accounts;
+    /// its login must then be refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
         let inner = &*self.permits.inner;
         let mut held = inner.held.lock();
@@ -293,7 +297,7 @@ impl ConnectionPermit {
         inner.is_shared(peer) || source_networks(peer).all(has_room)
     }
 
-    /// Counts the connection for its source again.
+    /// Counts the connection towards the limit of its source again.
     pub(super) fn count_for_source(&self) {
         self.permits.inner.held.lock().recount(self.number, None);
     }

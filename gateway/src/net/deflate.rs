@@ -7,7 +7,7 @@ use std::io;
 use bytes::{Buf as _, BytesMut};
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress};
 
-/// Octets that are decompressed or compressed at a time.
+/// Number of octets that are decompressed or compressed in one step.
 const STEP_OCTETS: usize = 16 * 1024;
 
 /// Compression state of a connection.
@@ -17,12 +17,12 @@ pub(super) struct Deflate {
     compress: Option<Compress>,
     /// Octets from the peer that were not decompressed yet.
     pub(super) received: BytesMut,
-    /// Whether the decompressor may return more without further input.
+    /// Whether the decompressor may have more output even without further input.
     has_more: bool,
 }
 
 impl Deflate {
-    /// Starts with octets that were already received.
+    /// Creates the state. `received` contains compressed octets that have already arrived.
     pub(super) fn new(received: BytesMut) -> Self {
         Self { inflate: Decompress::new(false), compress: None, received, has_more: false }
     }

@@ -25,8 +25,8 @@ struct Inner {
     period: Mutex<Option<(Instant, Instant)>>,
 }
 
-/// Random time in the first half of the grace period. It stays the same no matter how often a session waits
-/// for it.
+/// A session's own random time in the first half of the grace period. The time stays the same no matter how
+/// often the session waits for it.
 #[derive(Debug, Clone, Copy)]
 pub struct ShutdownSlot(f32);
 
@@ -124,7 +124,7 @@ mod tests {
             let mine = drain.clone();
             drain.spawn(async move { mine.wait_for_slot(turn).await });
         }
-        // The second half is a margin for slow machines.
+        // The second half of the grace period is a margin for slow machines.
         assert!(drain.shut_down(Duration::from_secs(4)).await);
         let first = moments(&drain);
         let (begins, ends) = drain.inner.period.lock().expect("the shutdown has begun");

@@ -1,11 +1,12 @@
-//! Lets a listener at its limit close an idle connection in favour of a new one.
+//! Lets a listener that has reached its connection limit close an idle connection to make room for a new one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::Notify;
 
-/// Whether a connection may be closed for another one. Cheap to clone; clones share the state.
+/// Tracks whether a connection may be closed to make room for a new connection. Cheap to clone; clones share
+/// the state.
 #[derive(Debug, Clone, Default)]
 pub struct Eviction {
     shared: Arc<Shared>,

@@ -1,4 +1,4 @@
-//! IP networks, and the key for limits per source.
+//! IP networks, and the keys by which per-source limits group client addresses.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -25,7 +25,7 @@ impl Network {
         address.is_ipv4() == self.address.is_ipv4() && prefix_of(address, self.prefix_bits) == self.address
     }
 
-    /// Returns its addresses, from the lowest.
+    /// Returns the addresses of the network in ascending order.
     pub fn addresses(self) -> impl Iterator<Item = IpAddr> {
         let next = |address: &IpAddr| match address {
             IpAddr::V4(address) => Some(IpAddr::V4(address.to_bits().checked_add(1)?.into())),
@@ -69,8 +69,8 @@ impl<'de> Deserialize<'de> for Network {
     }
 }
 
-/// Networks that providers assign to one customer, by prefix length, and how many times the limit of a single source
-/// applies to them.
+/// Sizes of the IPv6 networks that providers assign to one customer. Each entry has a prefix length, and the
+/// factor by which the per-source limit is multiplied for a network of that size.
 const CUSTOMER_NETWORKS: [(u8, usize); 3] = [(64, 1), (56, 4), (48, 8)];
 
 /// Returns the networks for which connections and failures of this address are counted. Each comes with the
@@ -92,7 +92,8 @@ pub fn source_key(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Returns the key for senders that use several addresses of a network: the IPv4 /24, or the IPv6 /64.
+/// Returns the key that groups the addresses of a sender that uses several neighbouring addresses: the IPv4
+/// /24, or the IPv6 /64.
 pub fn neighbourhood_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         address @ IpAddr::V4(_) => prefix_of(address, 24),

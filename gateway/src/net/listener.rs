@@ -1,5 +1,5 @@
 //! Accepts connections: reads the PROXY header of load balancers, applies the connection limits, does the TLS
-//! handshake, then runs the protocol's handler, each connection in its own task.
+//! handshake, then runs the protocol's handler. Each connection has its own task.
 
 use std::io;
 use std::net::SocketAddr;
@@ -49,8 +49,8 @@ enum Accepted {
 }
 
 impl Listener {
-    /// Binds the port. `busy_reply` goes to plaintext clients over the connection limit (`421 …`, `* BYE …`),
-    /// with its line ending.
+    /// Binds the port. `busy_reply` is sent to plaintext clients that exceed the connection limit (`421 …`,
+    /// `* BYE …`). It must include its line ending.
     pub fn bind(
         address: SocketAddr,
         mode: TlsMode,
@@ -138,7 +138,8 @@ impl Listener {
 }
 
 impl Admission {
-    /// Decides on a new connection without waiting. Returns `None` if it is not served.
+    /// Decides, without waiting, whether to serve a new connection. Returns `None` if the connection is not
+    /// served.
     fn accept(&self, mut socket: TcpStream, peer: SocketAddr) -> Option<Accepted> {
         let peer = canonical(peer);
         let proxies = self.proxies.as_ref().filter(|proxies| proxies.is_balancer(peer.ip()));

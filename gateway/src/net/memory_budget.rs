@@ -27,7 +27,7 @@ const SMALL_UNITS: usize = SMALL_RESERVATION_OCTETS / UNIT_OCTETS;
 pub struct MemoryBudget {
     units: Arc<Semaphore>,
     total_units: usize,
-    /// Units that reservations hold above [`SMALL_UNITS`].
+    /// Semaphore for the units that a reservation holds beyond its first [`SMALL_UNITS`].
     large: Arc<Semaphore>,
     large_units: usize,
     /// Each client's share of the large units, keyed by the client's largest network. Only clients that use
@@ -68,8 +68,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Exempts clients in these networks from the share per client, because many of them have the same
-    /// address.
+    /// Exempts clients in these networks from the share per client, because many of these clients have the
+    /// same address.
     pub fn with_shared_sources(self, networks: Arc<[Network]>) -> Self {
         Self { shared_sources: networks, ..self }
     }
@@ -79,7 +79,8 @@ impl MemoryBudget {
         Reservation { budget: self.clone(), held: None, large: None, client: None, of_client: None }
     }
 
-    /// Like [`Self::empty_reservation`], within the share of this client.
+    /// Like [`Self::empty_reservation`], but the reservation counts towards this client's share of the
+    /// budget.
     pub fn empty_reservation_for(&self, client: IpAddr) -> Reservation {
         let is_shared = self.shared_sources.iter().any(|network| network.contains(client));
         let client = source_networks(client).last().filter(|_| !is_shared).map(|(network, _)| network);
@@ -131,7 +132,7 @@ fn take_now(from: &Arc<Semaphore>, units: usize) -> Option<OwnedSemaphorePermit>
     Arc::clone(from).try_acquire_many_owned(u32::try_from(units).ok()?).ok()
 }
 
-/// Acquires `units` more, waiting if necessary.
+/// Acquires `units` additional permits, waiting if necessary.
 async fn take(
     from: &Arc<Semaphore>,
     units: usize,
@@ -149,7 +150,7 @@ async fn take(
     Ok(())
 }
 
-/// Releases what exceeds `units`.
+/// Releases all but `units` of the permits in `held`.
 fn give_back(units: usize, held: &mut Option<OwnedSemaphorePermit>) {
     if let Some(held) = held {
         drop(held.split(held.num_permits().saturating_sub(units)));
@@ -184,8 +185,8 @@ impl Reservation {
         grown
     }
 
-    /// Acquires the part above 1 MiB first. Large reservations therefore wait for each other at the semaphore
-    /// `large`, where they do not block small reservations.
+    /// Grows the reservation, and acquires its part above 1 MiB first. Large reservations therefore wait for
+    /// each other at the semaphore `large`, where they do not block small reservations.
     async fn take(&mut self, units: usize) -> Result<(), Exhausted> {
         let all_large = units.saturating_sub(SMALL_UNITS);
         let of_client =
@@ -198,7 +199,7 @@ impl Reservation {
         take(&self.budget.units, units - units_of(&self.held), &mut self.held).await
     }
 
-    /// Releases what exceeds `octets`.
+    /// Shrinks the reservation to `octets`, and releases the rest.
     pub fn shrink_to(&mut self, octets: usize) {
         let units = octets.div_ceil(UNIT_OCTETS);
         give_back(units, &mut self.held);

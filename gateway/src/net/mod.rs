@@ -2,9 +2,11 @@
 //! budget of all sessions.
 //!
 //! Reading order: [`Listener`] accepts connections within [`ConnectionLimits`]; [`ProxyProtocol`] reads the
-//! client's address behind load balancers, and [`AddressMonitor`] notices if it is hidden; drivers read and
-//! write through [`Connection`] and [`Stream`]; [`ServerTls`] holds the certificates, which are loaded again
-//! when they change, and answers challenges of an authority ([`ChallengeResponder`]); [`Drain`] shuts down gracefully; [`MemoryBudget`] limits the memory of all sessions.
+//! client's address behind load balancers, and [`AddressMonitor`] notices if client addresses are hidden;
+//! drivers read and write through [`Connection`] and [`Stream`]; [`ServerTls`] holds the certificates, which
+//! are loaded again when they change, and answers challenges of a certificate authority
+//! ([`ChallengeResponder`]); [`Drain`] shuts down gracefully; [`MemoryBudget`] limits the memory of all
+//! sessions.
 
 mod address_monitor;
 mod certificate_files;

@@ -4,13 +4,13 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::limits::PROXY_HEADER_OCTETS;
 
-/// Beginning of a header of version 1, a line of text.
+/// Start of a version 1 header, which is a line of text.
 const V1_START: &[u8] = b"PROXY ";
-/// Maximum length of a header of version 1, with its CRLF.
+/// Maximum length of a version 1 header, including its CRLF.
 const V1_OCTETS: usize = 107;
-/// Beginning of a header of version 2, which is binary.
+/// Start of a version 2 header, which is binary.
 const V2_START: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
-/// Length of a header of version 2 without addresses.
+/// Length of a version 2 header without its addresses.
 const V2_FIXED_OCTETS: usize = 16;
 
 /// A complete header.
@@ -77,12 +77,13 @@ fn version_2(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
     if length > PROXY_HEADER_OCTETS {
         return Err(ProxyHeaderError::TooLong);
     }
-    // Addresses, then TLVs, which are skipped.
+    // The rest of the header contains the addresses, followed by TLVs. The TLVs are skipped.
     let Some(rest) = octets.get(V2_FIXED_OCTETS..length) else { return Ok(None) };
     let client = match (fixed[12], fixed[13]) {
         // The command is LOCAL, so the rest of the header is ignored.
         (0x20, _) => None,
-        // PROXY for a connection without IP addresses: unspecified, or a Unix socket.
+        // The command is PROXY, but the address family is unspecified or a Unix socket, so there is no IP
+        // address.
         (0x21, 0x00 | 0x31) => None,
         (0x21, 0x11) => Some(client_v2::<4>(rest)?),
         (0x21, 0x21) => Some(client_v2::<16>(rest)?),
@@ -91,8 +92,8 @@ fn version_2(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
     Ok(Some(ProxyHeader { length, client }))
 }
 
-/// Reads the source from the addresses: source, destination, source port, destination port. `N` is the length
-/// of an IP address in octets.
+/// Reads the client's address from the address block, which contains the source address, the destination
+/// address, the source port and the destination port. `N` is the length of an IP address in octets.
 fn client_v2<const N: usize>(addresses: &[u8]) -> Result<SocketAddr, ProxyHeaderError>
 where
     IpAddr: From<[u8; N]>,
@@ -136,7 +137,7 @@ mod tests {
         [V2_START, &[command, family], &length.to_be_bytes(), payload].concat()
     }
 
-    /// Returns the client of a header that must be complete, or `-`.
+    /// Parses a header, which must be complete. Returns its client address, or `-` if it has none.
     fn client(octets: &[u8]) -> String {
         check(octets);
         let header = parse(octets).expect("valid").expect("complete");

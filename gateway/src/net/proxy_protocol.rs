@@ -26,7 +26,7 @@ pub struct ProxyProtocol {
 /// Why a connection of a balancer has no usable header.
 #[derive(Debug, thiserror::Error)]
 enum HeaderFailure {
-    /// The balancer closed the connection, as checks of open ports do.
+    /// The balancer closed the connection. Health checks that only test whether the port is open do this.
     #[error("connection closed")]
     Closed,
     #[error("nothing came for {PROXY_HEADER_TIMEOUT:?}: clients wait for the server's greeting")]
@@ -36,7 +36,8 @@ enum HeaderFailure {
 }
 
 impl ProxyProtocol {
-    /// Trusts headers from these networks. Connections that wait for their header count towards `clients`.
+    /// Trusts PROXY headers from the networks in `balancers`. A connection that has not sent its header yet
+    /// counts towards the total limit of `clients`.
     pub fn new(balancers: Vec<Network>, clients: &ConnectionLimits) -> Self {
         let waiting = ConnectionLimits::new(PROXY_HEADERS_WAITING, usize::MAX).with_shared_total(clients);
         Self { balancers, waiting, warnings: LogRateLimit::new(PROXY_WARNING_INTERVAL) }

@@ -41,8 +41,8 @@ fn listen(mode: TlsMode, permits: ConnectionLimits) -> (Listener, SocketAddr) {
     (listener, address)
 }
 
-/// Echoes until the end of the stream. Upgrades to TLS at `STARTTLS`, then replies `none` or `left`: whether
-/// plaintext input survived the handshake.
+/// Echoes until the end of the stream. After `STARTTLS` it upgrades to TLS, then replies `left` if plaintext
+/// input survived the handshake, or else `none`.
 async fn echo(mut connection: Connection, tls: ServerTls) {
     let mut input = BytesMut::new();
     while connection.read(&mut input).await.is_ok_and(|read| read > 0) {
@@ -192,7 +192,7 @@ async fn tls_handshake_follows_proxy_header() {
     let mode = TlsMode::ImplicitTls(tls.clone());
     let address = serve_behind(&["127.0.0.0/8"], mode, &ConnectionLimits::new(9, 9), &tls);
     let mut socket = TcpStream::connect(address).await.expect("listening");
-    // LOCAL, with a TLV.
+    // This header has the command LOCAL and a TLV.
     socket.write_all(b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\x05\x04\0\x02\0\0").await.expect("writable");
     let name = ServerName::try_from("mail.example").expect("a name");
     let mut stream = connector.connect(name, socket).await.expect("a handshake");

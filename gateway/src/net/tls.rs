@@ -28,7 +28,7 @@ pub struct ServerTls {
     challenges: TlsChallenges,
 }
 
-/// Files that were loaded or found invalid.
+/// A pair of certificate files, and the result of loading them.
 pub type LoadedFiles = (CertificateFiles, Result<(), TlsError>);
 
 /// Returns the cryptography provider of this process.
@@ -49,9 +49,9 @@ pub fn load_certificate(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, T
 }
 
 impl ServerTls {
-    /// Loads the default certificate, for clients that request no name or an unknown one. The certificates of
-    /// `domains` are chosen by the names in them. They are loaded by [`ServerTls::refresh`], so that an
-    /// invalid certificate does not prevent the use of the others.
+    /// Loads the default certificate, for clients that request no name or an unknown one. A certificate in
+    /// `domains` is selected by the host names that it contains. These certificates are loaded later by
+    /// [`ServerTls::refresh`], so that an invalid certificate does not prevent the use of the others.
     pub fn from_files(default: CertificateFiles, domains: Vec<CertificateFiles>) -> Result<Self, TlsError> {
         let mut default = WatchedPair::new(default);
         default.refresh(&crypto_provider()).unwrap_or(Ok(()))?;
@@ -77,9 +77,9 @@ impl ServerTls {
         Ok(Self { config: Arc::new(config), certificates, sources, challenges: TlsChallenges::default() })
     }
 
-    /// Returns the same certificates for a port that serves these protocols (ALPN, RFC 7301). If a client
-    /// offers only other protocols, the handshake fails, because its connection must have been redirected to
-    /// this port. Most mail programs do not use ALPN.
+    /// Returns a configuration with the same certificates, for a port that serves the ALPN protocols in
+    /// `names` (RFC 7301). If a client offers only other protocols, the handshake fails, because its
+    /// connection must have been redirected to this port. Most mail programs do not use ALPN.
     pub fn for_protocols(&self, names: &[&str]) -> Self {
         let mut config = ServerConfig::clone(&self.config);
         config.alpn_protocols = names.iter().map(|name| name.as_bytes().to_vec()).collect();
@@ -98,8 +98,8 @@ impl ServerTls {
         changed
     }
 
-    /// Uses these certificates from an authority, in place of those of the last call, from the next handshake
-    /// on.
+    /// Uses these certificates from a certificate authority, starting with the next handshake. They replace
+    /// the certificates that the previous call has set.
     pub fn use_issued(&self, issued: IssuedCertificates) {
         let mut sources = self.sources.lock();
         sources.issued = issued;
@@ -121,7 +121,7 @@ impl ServerTls {
         self.challenges.accept(socket, self.current_config()).await
     }
 
-    /// Loads all files, changed or not, as [`ServerTls::refresh`] does.
+    /// Like [`ServerTls::refresh`], but loads all files, even unchanged ones.
     pub fn reload(&self) -> Vec<LoadedFiles> {
         self.sources.lock().pairs.iter_mut().for_each(WatchedPair::forget);
         self.refresh()

@@ -12,13 +12,14 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 
-/// The protocol of such handshakes in ALPN.
+/// The ALPN protocol name that identifies a challenge handshake.
 pub const CHALLENGE_PROTOCOL: &[u8] = b"acme-tls/1";
 
-/// Answers challenges.
+/// Answers the TLS-ALPN-01 challenges of a certificate authority.
 pub trait ChallengeResponder: Debug + Send + Sync {
-    /// Returns the configuration for a handshake that requests `server_name`: the certificate with the answer,
-    /// and [`CHALLENGE_PROTOCOL`]. `None` if there is no such challenge.
+    /// Returns the TLS configuration for a challenge handshake that requests `server_name`. The configuration
+    /// contains the certificate that answers the challenge, and offers [`CHALLENGE_PROTOCOL`]. Returns `None`
+    /// if there is no challenge for that name.
     fn respond(&self, server_name: String) -> BoxFuture<'_, Option<Arc<ServerConfig>>>;
 }
 

@@ -9,7 +9,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::crypto_provider;
 
-/// Settings of clients that verify certificates. Clones share them.
+/// TLS client settings that verify the server's certificate. Clones share the settings.
 #[derive(Clone)]
 pub struct VerifiedTls {
     config: Arc<ClientConfig>,
@@ -34,7 +34,7 @@ impl VerifiedTls {
         &self.config
     }
 
-    /// Checks the certificates that a server has sent on a connection that did not verify them.
+    /// Verifies a server's certificates after a handshake in which they were not verified.
     pub fn check(&self, certificates: &[CertificateDer<'_>], host: &str) -> Result<(), rustls::Error> {
         let unknown = || rustls::Error::from(CertificateError::UnknownIssuer);
         let verifier = self.verifier.as_ref().ok_or_else(unknown)?;

@@ -7,9 +7,10 @@ use std::net::SocketAddr;
 use super::request::RecipientResult;
 use crate::deliver::RecipientFailure;
 
-/// Results so far, and what decides whether temporary failures become permanent at the end.
+/// The results so far, and the facts that decide whether temporary failures become permanent at the end of
+/// the attempt.
 pub(super) struct AttemptResults {
-    /// In the order of the request's recipients, including temporary failures.
+    /// The result of each recipient so far, in the order of the request. Temporary failures are included.
     results: Vec<Option<RecipientResult>>,
     /// Permanent refusals over IPv6 that a retry over IPv4 may avoid, by recipient; see [`Self::set`].
     refused_over_ipv6: BTreeMap<usize, RecipientFailure>,
@@ -17,15 +18,15 @@ pub(super) struct AttemptResults {
     pub(super) host_has_ipv4: bool,
     /// Whether this machine has no IPv4 network.
     pub(super) is_without_ipv4: bool,
-    /// The last 5xx greeting, which means that the server accepts no mail from this server.
+    /// The last 5xx greeting. Such a greeting means that the other server accepts no mail from this one.
     rejected_greeting: Option<RecipientFailure>,
-    /// Why the last host cannot protect a message as its sender requires.
+    /// Why the last host cannot provide the TLS that the message's sender requires.
     unprotected: Option<RecipientFailure>,
-    /// Whether the configuration names the hosts. If such hosts reject the connection, the mail waits until
-    /// the configuration is corrected.
+    /// Whether the hosts come from the configuration. If such hosts reject the connection, the mail waits
+    /// until the configuration is corrected.
     pub(super) is_configured_host: bool,
-    /// Whether a later attempt may succeed: a host was skipped, or failed in another way than with a 5xx
-    /// greeting or for lack of protection.
+    /// Whether a later attempt may succeed. This is true if a host was skipped, or if a host failed for a
+    /// reason other than a 5xx greeting or a lack of the required TLS.
     pub(super) is_retry_useful: bool,
 }
 
@@ -51,7 +52,7 @@ impl AttemptResults {
         }
     }
 
-    /// Returns the recipients that another host may still accept.
+    /// Returns the recipients that have no final result yet, and that can therefore be tried at another host.
     pub(super) fn pending(&self) -> impl Iterator<Item = usize> + '_ {
         let is_open = |result: &Option<RecipientResult>| match result {
             None => true,
@@ -65,9 +66,9 @@ impl AttemptResults {
         self.results.iter().any(|result| matches!(result, Some(RecipientResult::Relayed { .. })))
     }
 
-    /// Sets the result that a server at this address gives a recipient. A refusal for reasons of policy
-    /// (5.7.z) is temporary if it came over IPv6 and the host has an IPv4 address. Some servers permanently
-    /// refuse IPv6 clients without a PTR record, but accept the same clients over IPv4.
+    /// Records the result for a recipient from the server at `address`. A policy refusal (5.7.z) is temporary
+    /// if it came over IPv6 and the host has an IPv4 address. Some servers permanently refuse IPv6 clients
+    /// without a PTR record, but accept the same clients over IPv4.
     pub(super) fn set(&mut self, index: usize, result: RecipientResult, address: SocketAddr) {
         let result = match result {
             RecipientResult::Refused(refusal)
@@ -104,8 +105,8 @@ impl AttemptResults {
     }
 
     /// Returns the result of each recipient. If every host of the destination greeted with 5xx (RFC 5321
-    /// §3.1: "No SMTP service here"), or none protects the message as its sender requires (RFC 8689 §4.2.1), temporary
-    /// failures become permanent.
+    /// §3.1: "No SMTP service here"), or no host provides the TLS that the sender requires (RFC 8689 §4.2.1),
+    /// temporary failures become permanent.
     pub(super) fn finish(mut self) -> Vec<RecipientResult> {
         if self.is_without_ipv4 {
             let pending: Vec<usize> = self.pending().collect();

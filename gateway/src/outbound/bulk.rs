@@ -1,5 +1,5 @@
-//! Lets personal mail overtake bulk mail. Bulk mail is mail of mailing lists, and mail of a sender with many
-//! messages at once.
+//! Lets personal mail overtake bulk mail. Bulk mail is mail from mailing lists, and mail from a sender that
+//! has many deliveries in progress at once.
 //!
 //! Bulk mail must get a bulk permit before it asks for the delivery permit that all mail needs. Both kinds of
 //! permits have the same limits, so bulk mail can use all connections while there is no other mail. Excess
@@ -21,7 +21,7 @@ pub(super) struct BulkMail {
     in_progress: Mutex<HashMap<SenderKey, usize>>,
 }
 
-/// Counts a delivery for its sender until it is dropped.
+/// Counts one delivery towards its sender's total, until the permit is dropped.
 pub(super) struct SenderPermit<'b> {
     bulk: &'b BulkMail,
     sender: SenderKey,

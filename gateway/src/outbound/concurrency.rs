@@ -32,7 +32,7 @@ pub(super) struct ConcurrencyLimits {
 pub(super) struct Concurrency {
     destinations: Mutex<HashMap<String, Arc<DestinationLimit>>>,
     total: Arc<Semaphore>,
-    /// Deliveries that wait. The counts of the destinations change under this lock too.
+    /// Number of waiting deliveries. This lock also protects changes to the counts of each destination.
     waiting: Mutex<usize>,
     limits: ConcurrencyLimits,
 }
@@ -44,8 +44,8 @@ struct DestinationLimit {
     pace: Mutex<Pace>,
 }
 
-/// Spreads the retries of deliveries that found no place to wait. Retries are scheduled at twice the rate at
-/// which deliveries finish.
+/// Spreads out the retries of deliveries that could not wait because too many others were already waiting.
+/// Retries are scheduled at twice the rate at which deliveries finish.
 pub(super) struct Pace {
     /// Average time between the ends of two deliveries.
     interval: Duration,
@@ -57,7 +57,7 @@ pub(super) struct Pace {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Busy(pub(super) Duration);
 
-/// Permit to deliver to one destination. Returned when dropped.
+/// Permit to deliver to one destination. Released when dropped.
 pub(super) struct DeliveryPermit {
     _total: OwnedSemaphorePermit,
     _running: OwnedSemaphorePermit,
@@ -70,7 +70,7 @@ impl Drop for DeliveryPermit {
     }
 }
 
-/// A place for a delivery that waits. Returned when dropped.
+/// The place of one waiting delivery. Released when dropped.
 struct WaitingPlace<'c> {
     all: &'c Mutex<usize>,
     destination: &'c DestinationLimit,

@@ -10,16 +10,16 @@ pub struct OutboundConfig {
     pub host: String,
     /// Port of other servers; 25 except in tests.
     pub port: u16,
-    /// Routes for some domains. Mail for all others goes to the MX hosts of their domains, with opportunistic
+    /// Routes for some domains. Mail for any other domain goes to that domain's MX hosts, with opportunistic
     /// TLS.
     pub routes: Vec<RouteConfig>,
     /// Maximum number of parallel deliveries to one domain.
     pub connections_per_destination: usize,
     /// Maximum number of parallel deliveries in total.
     pub connections: usize,
-    /// Maximum number of waiting deliveries, in total. A destination may use only a part of them, so that a
-    /// slow destination does not block others; further deliveries return to the queue for some seconds. Bulk
-    /// mail has a separate limit of the same size.
+    /// Maximum number of waiting deliveries, in total. A destination may use only a part of this number, so
+    /// that a slow destination does not block others. Further deliveries return to the queue for a few
+    /// seconds. Bulk mail has a separate limit of the same size.
     pub waiting: usize,
     /// Rules for interpreting the replies of receivers, in addition to the built-in rules.
     pub replies: Vec<ReplyRule>,

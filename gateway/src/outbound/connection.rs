@@ -45,13 +45,14 @@ pub(super) enum ConnectionError {
     Storage(#[from] sterna_storage::Error),
     #[error(transparent)]
     TooSlow(#[from] TooSlow),
-    /// The claim was lost, or could not be verified.
+    /// The claim on the queue entry was lost, or could not be verified.
     #[error("claim on the queue entry not confirmed, message not sent")]
     Abandoned,
 }
 
 impl ConnectionError {
-    /// Returns whether the server offers no TLS, or has no valid certificate. Lost connections do not count.
+    /// Returns whether the error shows that the server offers no TLS or has no valid certificate. A lost
+    /// connection does not show that.
     pub(super) fn shows_lack_of_tls(&self) -> bool {
         match self {
             Self::Tls(error) => error.kind() == io::ErrorKind::InvalidData,
@@ -61,7 +62,7 @@ impl ConnectionError {
     }
 }
 
-/// A transaction that failed with its connection.
+/// A transaction that failed because its connection failed.
 #[derive(Debug)]
 pub(super) struct TransactionError {
     pub(super) why: ConnectionError,
@@ -70,15 +71,15 @@ pub(super) struct TransactionError {
 }
 
 impl From<ConnectionError> for TransactionError {
-    /// For errors before the final dot.
+    /// Converts an error that occurred before the final dot was sent.
     fn from(why: ConnectionError) -> Self {
         Self { why, final_dot_sent: false }
     }
 }
 
 impl TransactionError {
-    /// Returns whether the cause may only be that the server closed an idle connection. A new connection can
-    /// then be tried at once.
+    /// Returns whether the error may simply mean that the server closed an idle connection. A new connection
+    /// can then be tried at once.
     pub(super) fn is_stale(&self) -> bool {
         let closed = matches!(
             self.why,
@@ -98,7 +99,7 @@ pub(super) struct ConnectOptions<'a> {
     /// Name to send in EHLO if the source address has no name of its own.
     pub(super) helo_name: &'a str,
     pub(super) rule: &'a RouteRule,
-    /// Selects the source address.
+    /// Determines which source address is used.
     pub(super) sender: SenderKey,
     /// The route's policy, or `Off` after a failed handshake.
     pub(super) tls: TlsPolicy,
@@ -117,7 +118,8 @@ impl ConnectOptions<'_> {
         ClientConfig { helo_name, lmtp: false, tls, login: self.login.clone() }
     }
 
-    /// Creates a socket that connects from the first of the sender's source addresses that this machine has.
+    /// Creates a socket that is bound to a source address: the first address in the sender's order that this
+    /// machine has.
     fn socket(&self) -> Result<(TcpSocket, Option<&SourceAddress>), ConnectionError> {
         let socket = if self.address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
         let socket = socket.map_err(ConnectionError::Connect)?;
@@ -136,7 +138,7 @@ impl ConnectOptions<'_> {
 enum Progress {
     /// The server has refused the transaction before the message was sent.
     Answered(client::TransactionReplies),
-    /// The last octets of the message are left to be sent, with the dot.
+    /// The last octets of the message and the final dot, which have not been sent yet.
     Unsent(Vec<u8>),
 }
 
@@ -147,23 +149,25 @@ pub(super) struct ClientConnection {
     input: BytesMut,
     pub(super) address: SocketAddr,
     pub(super) route_id: usize,
-    /// The source address that was tried first. The connection is reused for senders with the same one.
+    /// The source address that was tried first. The connection is reused only for senders with the same first
+    /// source address.
     pub(super) first_source: Option<IpAddr>,
     /// Whether TLS is active.
     pub(super) is_secured: bool,
     tls_policy: TlsPolicy,
     /// See [`RouteRule::required_by`].
     required_by: Option<TlsRequirement>,
-    /// Name of the host. It was verified against the certificate if the route requires that.
+    /// Name of the host. If the route verifies certificates, the server's certificate was checked against
+    /// this name.
     pub(super) host: String,
     pub(super) transactions: u32,
-    /// When it last became idle.
+    /// When the connection last became idle.
     pub(super) idle_since: Instant,
 }
 
 impl ClientConnection {
-    /// Connects, sends EHLO, and logs in if the route has a login. After a failed handshake,
-    /// [`ConnectionError::Tls`], the caller may connect again without TLS.
+    /// Connects, sends EHLO, and logs in if the route has a login. A failed handshake returns
+    /// [`ConnectionError::Tls`]; the caller may then connect again without TLS.
     pub(super) async fn open(dial: ConnectOptions<'_>) -> Result<Self, ConnectionError> {
         let is_implicit = dial.tls == TlsPolicy::Implicit;
         let (socket, source) = dial.socket()?;
@@ -192,7 +196,8 @@ impl ClientConnection {
             match session.step().await? {
                 Step::Ready => return Ok(session),
                 Step::StartTls => {
-                    // Discard input received before the handshake: anyone could have sent it (RFC 3207 §4.2).
+                    // Discard input received before the handshake, because anyone could have sent it
+                    // (RFC 3207 §4.2).
                     session.input.clear();
                     session.start_tls(&dial).await?;
                     session.client.tls_started();
@@ -209,8 +214,8 @@ impl ClientConnection {
         Ok(())
     }
 
-    /// Returns the TLS version of the connection and whether the server proved its name, or why there is no
-    /// TLS, for the message trace.
+    /// Describes the connection's TLS for the message trace: the version and whether the server's name was
+    /// verified, or else why TLS is not used.
     pub(super) fn tls_summary(&self) -> String {
         match (self.wire.tls_version(), self.tls_policy) {
             (Some(version), _) if let Some(requirement) = self.required_by => {
@@ -223,7 +228,7 @@ impl ClientConnection {
         }
     }
 
-    /// Returns the certificates of the server, its own first; none without TLS.
+    /// Returns the server's certificate chain, leaf first. The chain is empty without TLS.
     pub(super) fn certificates(&self) -> &[CertificateDer<'static>] {
         self.wire.certificates()
     }
@@ -264,9 +269,9 @@ impl ClientConnection {
         }
     }
 
-    /// Sends one message. Calls `may_end` before the final dot, after which the other server is responsible.
-    /// `time` applies only up to the dot. After the dot only the reply timeout applies, because giving up
-    /// early could cause the message to be sent twice.
+    /// Sends one message. Calls `may_end` before the final dot, because the dot passes responsibility for the
+    /// message to the other server. `time` applies only up to the dot. After the dot only the reply timeout
+    /// applies, because giving up early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
         request: OutgoingTransaction,
@@ -289,8 +294,8 @@ impl ClientConnection {
         }
     }
 
-    /// Sends the commands and the message up to its last octets. After an error the connection must be closed, or the
-    /// server could accept a truncated message as complete.
+    /// Sends the commands and all but the last octets of the message. After an error the connection must be
+    /// closed, or the server could accept a truncated message as complete.
     async fn send_up_to_dot(
         &mut self,
         content: &Content,

@@ -20,7 +20,8 @@ pub(super) struct ConnectionCache {
 
 #[derive(Default)]
 struct Idle {
-    /// Oldest first. The connections are boxed, because removing one from the middle moves its neighbours.
+    /// The idle connections, oldest first. The connections are boxed, because removing one from the middle
+    /// moves its neighbours.
     sessions: VecDeque<Box<ClientConnection>>,
     /// Set at shutdown: further connections are not cached.
     is_closed: bool,
@@ -37,9 +38,9 @@ impl ConnectionCache {
         self.max_idle
     }
 
-    /// Removes and returns the most recently used idle connection of the route to the address. If the route
-    /// verifies certificates, the connection must have verified the certificate for this host name. It must
-    /// also use the source address that is selected for the sender.
+    /// Removes and returns the most recently used idle connection that belongs to this route and leads to
+    /// this address. If the route verifies certificates, the connection must have verified the certificate
+    /// for this host name. It must also use the source address that is selected for the sender.
     pub(super) fn take_idle(
         &self,
         rule: &RouteRule,
@@ -63,7 +64,7 @@ impl ConnectionCache {
     }
 
     /// Caches a connection for the next delivery. Returns the connection that the caller must close, if any:
-    /// the oldest one if the cache is full, or this one after [`Self::close`].
+    /// the oldest one if the cache is full, or `session` itself after [`Self::close`].
     pub(super) fn keep_idle(&self, mut session: ClientConnection) -> Option<ClientConnection> {
         session.idle_since = Instant::now();
         let mut idle = self.idle.lock();

@@ -1,5 +1,5 @@
-//! Connects to another server: TLS as the route requires, login at relay hosts, and a limit on deliveries that
-//! wait for a slow host.
+//! Connects to another server. Uses TLS as the route requires, logs in at relay hosts, and limits the number
+//! of deliveries that wait for a slow host.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,13 +20,13 @@ use crate::smtp::codec::parameter::SenderTls;
 pub(super) struct Connector {
     /// This server's name in EHLO.
     pub(super) helo_name: String,
-    /// How long every delivery waits for a slow host. After that, only one keeps waiting.
+    /// How long every delivery waits for a slow host. After this time, only one delivery keeps waiting.
     pub(super) greeting_timeout: Duration,
     pub(super) hosts: HostStatus,
 }
 
 impl Connector {
-    /// Connects to one address of a host. After a failure the address is in backoff.
+    /// Connects to one address of a host. A failure puts the address in backoff.
     pub(super) async fn connect(
         &self,
         rule: &RouteRule,
@@ -37,7 +37,7 @@ impl Connector {
         let is_optional = job.request.sender_tls == SenderTls::Optional;
         let tls = match rule.config.tls {
             // TLS has worked with this address recently. If it fails now, an attacker may be forcing a
-            // downgrade, so require it.
+            // downgrade, so TLS is required.
             TlsPolicy::Opportunistic if !is_optional && self.hosts.had_tls(address) => TlsPolicy::Required,
             TlsPolicy::Opportunistic if self.hosts.is_without_tls(address) => TlsPolicy::Off,
             policy => policy,
@@ -70,7 +70,7 @@ impl Connector {
         connected
     }
 
-    /// Connects and logs in. After a refusal, no login is tried with the same password for a while.
+    /// Connects and logs in. If the login is refused, the same password is not tried again for a while.
     async fn connect_with_login(
         &self,
         dial: ConnectOptions<'_>,
@@ -94,7 +94,7 @@ impl Connector {
         }
     }
 
-    /// Connects. If TLS is not required and its handshake fails, connects again without it (RFC 7435 §3).
+    /// Connects. If TLS is optional and the handshake fails, connects again without TLS (RFC 7435 §3).
     async fn connect_with_fallback(
         &self,
         dial: ConnectOptions<'_>,
@@ -111,7 +111,7 @@ impl Connector {
     }
 
     /// Opens a connection. Only one delivery waits for a slow host up to the timeouts of RFC 5321 §4.5.3.2.
-    /// All others go on to the next address, so that they do not delay other mail.
+    /// All other deliveries go on to the next address, so that they do not delay other mail.
     async fn open(&self, dial: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
         let (hosts, address) = (&self.hosts, dial.address);
         let mut opening = std::pin::pin!(ClientConnection::open(dial));

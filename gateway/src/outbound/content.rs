@@ -1,4 +1,5 @@
-//! The message of a delivery: added header, then the stored body, which is read while it is sent.
+//! The message that a delivery sends: the added header, followed by the stored body. The body is read while
+//! it is sent.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use crate::net::{MemoryBudget, Reservation};
 pub struct Content {
     head: Bytes,
     body: Body,
-    /// The message in US-ASCII, once a server has needed it.
+    /// The message converted to US-ASCII. Set when a server first needs that form.
     seven_bit: Arc<OnceCell<SevenBit>>,
 }
 
@@ -28,7 +29,7 @@ enum Body {
     Loaded(Bytes),
 }
 
-/// A converted message, with its memory.
+/// A message converted to US-ASCII, with its memory reservation.
 struct SevenBit {
     head: Bytes,
     body: Bytes,
@@ -36,18 +37,18 @@ struct SevenBit {
 }
 
 impl Content {
-    /// Creates it from a stored body, with header lines in front. `budget` limits the memory of messages that
-    /// must be converted.
+    /// Creates the content from a stored body, preceded by the header lines in `head`. `budget` limits the
+    /// memory of messages that must be converted.
     pub fn stored(head: impl Into<Bytes>, body: BodyReader, budget: MemoryBudget) -> Self {
         Self::new(head.into(), Body::Stored { reader: Arc::new(body), budget })
     }
 
-    /// Creates it from octets in memory.
+    /// Creates the content from octets in memory.
     pub fn loaded(octets: impl Into<Bytes>) -> Self {
         Self::new(Bytes::new(), Body::Loaded(octets.into()))
     }
 
-    /// Returns the same message with another header field in front, which ends in CRLF.
+    /// Returns the same message with `field` added in front of its header. `field` must end in CRLF.
     pub fn with_field(&self, field: &str) -> Self {
         Self::new([field.as_bytes(), &self.head].concat().into(), self.body.clone())
     }
@@ -65,8 +66,8 @@ impl Content {
         self.head.len() as u64 + body
     }
 
-    /// Returns the message in US-ASCII, for servers without 8BITMIME or SMTPUTF8. All clones share it, and its
-    /// memory is released with the last of them.
+    /// Returns the message in US-ASCII, for servers without 8BITMIME or SMTPUTF8. All clones share the
+    /// converted message, and its memory is released when the last clone is dropped.
     pub(super) async fn to_seven_bit(&self) -> Result<Self> {
         let converted = self.seven_bit.get_or_try_init(|| self.convert()).await?;
         let seven_bit = Arc::clone(&self.seven_bit);
@@ -86,8 +87,8 @@ impl Content {
             }
         };
         let convert = async |octets: Bytes| {
-            // The body is already ASCII, so at most an address needs SMTPUTF8. Converting it would break the
-            // DKIM signature needlessly.
+            // The body is already ASCII, so only an address can need SMTPUTF8. Converting the message would
+            // break the DKIM signature needlessly.
             if octets.is_ascii() {
                 return Ok(octets);
             }

@@ -20,14 +20,14 @@ use crate::dns::{LookupError, Resolver, RouteError, ValidatedAnswer};
 use crate::limits;
 use crate::smtp::codec::MailDomain;
 
-/// Rules for single hosts, which replace the rule of the destination.
+/// Rules for individual hosts, by host name. Such a rule replaces the rule of the destination.
 pub(super) type HostRules = HashMap<String, Arc<RouteRule>>;
 
-/// What the records of a host ask for.
+/// What the TLSA records of a host require.
 enum TlsaAnswer {
     /// No requirement: the host has no TLSA records, or its zone is not signed.
     None,
-    /// TLS with one of these certificates.
+    /// TLS is required, with a certificate that matches one of these records.
     Records(Vec<TLSA>),
 }
 
@@ -45,10 +45,10 @@ impl SignedHosts {
     }
 }
 
-/// Looks up the records of mail hosts.
+/// Looks up the TLSA records of mail hosts.
 pub(super) struct DaneRoutes {
     resolver: Resolver,
-    /// Whether the name servers validate answers, and when they were asked.
+    /// Whether the name servers validate DNSSEC, and when that was last checked.
     validation: Mutex<Option<(bool, Instant)>>,
 }
 
@@ -131,8 +131,8 @@ impl DaneRoutes {
         }
     }
 
-    /// Returns the mail hosts of a domain if DNSSEC signs their names. If the cached answer lacks a host of
-    /// the route, looks the records up again, because the domain may have added hosts.
+    /// Returns the mail hosts of a domain if their names are authenticated by DNSSEC. If the cached answer
+    /// lacks a host of the route, looks the records up again, because the domain may have added hosts.
     async fn signed_hosts(
         &self,
         domain: &DomainName,
@@ -165,7 +165,7 @@ impl DaneRoutes {
             (_, TlsaAnswer::None) => return Ok(None),
             (base, TlsaAnswer::Records(records)) => (base, records),
         };
-        // The certificate may have the name of the host or of the domain (RFC 7672 §3.2.2).
+        // The certificate may contain either the host's name or the domain's name (RFC 7672 §3.2.2).
         let names = [base.as_str(), domain.as_str()].map(|name| ServerName::try_from(name.to_owned()).ok());
         let usable: Vec<TLSA> = records.into_iter().filter(is_usable).collect();
         let failed = |_| LookupError { name: host.name.clone() };

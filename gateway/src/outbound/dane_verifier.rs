@@ -22,7 +22,7 @@ pub(super) struct DaneVerifier {
 }
 
 impl DaneVerifier {
-    /// The records must have the usage DANE-EE or DANE-TA.
+    /// Creates the verifier. The records must have the usage DANE-EE or DANE-TA.
     pub(super) fn new(records: Vec<TLSA>, names: Vec<ServerName<'static>>) -> Self {
         Self { provider: crate::net::crypto_provider(), records, names }
     }

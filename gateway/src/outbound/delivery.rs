@@ -29,12 +29,12 @@ use crate::reports::{self, Observer};
 use crate::smtp::client::{ClientError, RecipientReply};
 use crate::smtp::codec::{MailDomain, PeerReply};
 
-/// Access to other servers, shared by all deliveries.
+/// The state that all deliveries share to connect to other servers.
 pub(super) struct Servers {
     pub(super) connector: Connector,
     pub(super) connections: ConnectionCache,
     pub(super) slow: SlowDeliveries,
-    /// Counts connections for TLS reports, if they are sent.
+    /// Counts connections for TLS reports. Set only if this system sends such reports.
     pub(super) observer: OnceLock<Observer>,
 }
 
@@ -47,9 +47,9 @@ impl From<RouteError> for RecipientFailure {
     }
 }
 
-/// Returns whether the server has reached its limit of recipients per transaction: 452 or 552 with status
-/// x.5.z or without a status. With another status, such as that of a full mailbox, these codes concern the
-/// recipient.
+/// Returns whether the reply means that the server has reached its limit of recipients per transaction. That
+/// reply is 452 or 552, with the enhanced status x.5.z or with none. With another status, such as that of a
+/// full mailbox, these codes concern the recipient.
 fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     let reply = match outcome {
         RecipientReply::Refused(reply) if reply.code == 452 => reply,
@@ -64,7 +64,7 @@ fn requires_login(reply: &PeerReply) -> bool {
     matches!(reply.code, 530 | 534 | 535 | 538)
 }
 
-/// Returns whether this machine has no network that leads to the address.
+/// Returns whether the error means that this machine has no network route to the address.
 fn is_without_network(error: &ConnectionError) -> bool {
     matches!(error, ConnectionError::Connect(error) if error.kind() == ErrorKind::NetworkUnreachable)
 }
@@ -73,7 +73,7 @@ fn is_without_network(error: &ConnectionError) -> bool {
 pub(super) struct DestinationAttempt<'r> {
     servers: &'r Servers,
     provider: &'r ProviderPermit<'r>,
-    /// For the current host.
+    /// The rule for the current host.
     rule: Arc<RouteRule>,
     /// Hosts with a rule of their own.
     host_rules: HostRules,
@@ -83,7 +83,7 @@ pub(super) struct DestinationAttempt<'r> {
     results: AttemptResults,
     is_abandoned: bool,
     time: TimeLimit<'r>,
-    /// Whether `time` has ended the attempt.
+    /// Whether the time limit in `time` has ended the attempt.
     is_out_of_time: bool,
 }
 
@@ -92,8 +92,8 @@ pub(super) struct DestinationAttempt<'r> {
 enum Next {
     /// Try the next address.
     Address,
-    /// As `Address`, but the address does not count towards the limit: it is in backoff or greeted with 5xx,
-    /// which took almost no time.
+    /// Like `Address`, but the address just tried does not count towards the limit on addresses per host. It
+    /// was in backoff or greeted with 5xx, so it took almost no time.
     UncountedAddress,
     Stop,
 }
@@ -119,12 +119,13 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Sets the rules of single hosts, and the MTA-STS policy in testing mode that TLS reports refer to.
+    /// Sets the rules for individual hosts, and the domain's MTA-STS policy if it is in testing mode. That
+    /// policy is used only for TLS reports.
     pub(super) fn with_policies(self, host_rules: HostRules, tested_policy: Option<TestedPolicy>) -> Self {
         Self { host_rules, tested_policy, ..self }
     }
 
-    /// Tries the hosts of the route; if there is none, all recipients fail.
+    /// Tries the hosts of the route. If `route` is an error, all recipients fail.
     pub(super) async fn run(mut self, route: Result<MailRoute, RouteError>) -> DeliveryResult {
         match route {
             Ok(route) => self.try_all(&route).await,
@@ -150,7 +151,7 @@ impl<'r> DestinationAttempt<'r> {
     }
 
     /// Tries a limited number of a host's addresses, those with the fewest incomplete attempts first. The
-    /// limit leaves time for other hosts; the order lets every address be tried at some time.
+    /// limit leaves time for other hosts; the order ensures that every address is tried eventually.
     async fn try_host(&mut self, host: &RouteHost) -> Next {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();
@@ -175,7 +176,7 @@ impl<'r> DestinationAttempt<'r> {
 
     async fn try_address(&mut self, host: &str, address: SocketAddr) -> Next {
         let label = format!("{host} [{}]", address.ip());
-        // A kept connection may be stale: then open a new one.
+        // A cached connection may be stale. In that case a new connection is opened.
         if let Some(session) =
             self.servers.connections.take_idle(&self.rule, host, address, self.job.sender_key())
         {
@@ -260,7 +261,7 @@ impl<'r> DestinationAttempt<'r> {
             if !has_taken {
                 break;
             }
-            // Recipients above the server's limit follow in another transaction (RFC 5321 §4.5.3.1.10).
+            // Recipients beyond the server's limit are sent in another transaction (RFC 5321 §4.5.3.1.10).
             wanted = surplus;
         }
         self.cache_or_quit(session);
@@ -305,7 +306,7 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Returns the failure after a reply that refuses a recipient, the message or the connection.
+    /// Converts a reply that refuses a recipient, the message or the connection into a failure.
     fn refusal(&self, reply: &PeerReply, label: &str) -> RecipientFailure {
         let failure = RecipientFailure::from_reply(reply, label);
         match self.provider.refused(reply) {
@@ -341,8 +342,8 @@ impl<'r> DestinationAttempt<'r> {
                 self.is_abandoned = true;
                 return Next::Stop;
             }
-            // After a 5xx greeting try the next host. The failure is permanent only if all hosts greet like
-            // this.
+            // After a 5xx greeting try the next host. The failure is permanent only if all hosts greet with
+            // 5xx.
             ConnectionError::Dialogue(ClientError::Refused(reply) | ClientError::Closing(reply)) => {
                 let said = self.refusal(reply, label);
                 match said.is_temporary {
@@ -363,8 +364,8 @@ impl<'r> DestinationAttempt<'r> {
         self.results.is_retry_useful |=
             !matches!(broken.why, ConnectionError::Dialogue(ClientError::Refused(_)));
         self.results.fail_pending(&refusal);
-        // After the final dot the server may have accepted the message: trying the next host now would likely
-        // make a second copy.
+        // After the final dot the server may have accepted the message, so trying the next host now would
+        // likely deliver a second copy.
         match broken.why {
             ConnectionError::Storage(_) | ConnectionError::TooSlow(_) => Next::Stop,
             _ if broken.final_dot_sent => Next::Stop,

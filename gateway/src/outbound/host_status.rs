@@ -13,10 +13,10 @@ use crate::limits;
 /// Status of other servers, by address.
 pub(super) struct HostStatus {
     down: Mutex<HashMap<SocketAddr, HostBackoff>>,
-    /// Slow addresses that one delivery keeps waiting for.
+    /// Slow addresses for which one delivery is currently still waiting.
     silent: Mutex<HashSet<SocketAddr>>,
     no_tls: moka::sync::Cache<SocketAddr, ()>,
-    /// Addresses with a successful TLS handshake lately.
+    /// Addresses with which a TLS handshake has recently succeeded.
     with_tls: moka::sync::Cache<SocketAddr, ()>,
     incomplete_attempts: moka::sync::Cache<SocketAddr, u32>,
 }
@@ -30,7 +30,7 @@ struct HostBackoff {
     backoff: Backoff,
 }
 
-/// Permit to keep waiting for a slow address. Returned when dropped.
+/// Permit to keep waiting for a slow address. Released when dropped.
 pub(super) struct SlowHostPermit<'p> {
     status: &'p HostStatus,
     address: SocketAddr,
@@ -77,12 +77,12 @@ impl HostStatus {
         self.down.lock().get(&address).is_some_and(is_down)
     }
 
-    /// Returns how many recent attempts in a row left recipients undelivered at this address.
+    /// Returns the number of consecutive recent attempts at this address that left recipients undelivered.
     pub(super) fn incomplete_attempts(&self, address: SocketAddr) -> u32 {
         self.incomplete_attempts.get(&address).unwrap_or(0)
     }
 
-    /// Records an attempt; `is_settled` means that it left no recipient undelivered.
+    /// Records an attempt. `is_settled` means that the attempt left no recipient to be tried elsewhere.
     pub(super) fn record_attempt(&self, address: SocketAddr, is_settled: bool) {
         match is_settled {
             true => self.incomplete_attempts.invalidate(&address),
@@ -97,7 +97,7 @@ impl HostStatus {
         self.silent.lock().insert(address).then(|| SlowHostPermit { status: self, address })
     }
 
-    /// Records a failure. The address is skipped for a while, longer after each failure in a row.
+    /// Records a failure. The address is then skipped for a time that grows with each consecutive failure.
     pub(super) fn record_failure(&self, address: SocketAddr, now: Instant) {
         let mut down = self.down.lock();
         if down.len() >= limits::HOSTS_TRACKED {
@@ -112,7 +112,7 @@ impl HostStatus {
             backoff: FIRST_BACKOFF,
         });
         entry.last_failure = now;
-        // Parallel deliveries fail together: count them once.
+        // Parallel deliveries fail together, so their failures count as one.
         if now >= entry.until {
             entry.until = now + entry.backoff.next_delay();
         }
@@ -134,7 +134,7 @@ impl HostStatus {
         self.with_tls.insert(address, ());
     }
 
-    /// Returns whether TLS has worked lately.
+    /// Returns whether a TLS handshake with this address has recently succeeded.
     pub(super) fn had_tls(&self, address: SocketAddr) -> bool {
         self.with_tls.contains_key(&address)
     }

@@ -2,8 +2,10 @@
 //! final result or no host is left. Retries and DSNs are the queue's job.
 //!
 //! Reading order: [`Outbound`], [`DeliveryRequest`] and [`DeliveryResult`], `delivery` (one attempt for one
-//! destination, with `attempt_results` and `server_transaction`), `route` (its hosts, by `route_rules`), `connector` with what is known about hosts, `connection` (one
-//! SMTP connection), the stream beneath it (plaintext or TLS), `provider` (limits of large receivers), `bulk` (mail that waits for other mail). `strict_sender` only tries a connection,
+//! destination, with `attempt_results` and `server_transaction`), `route` (finds the destination's hosts
+//! according to `route_rules`), `connector` (opens connections), `host_status` (what is known about hosts),
+//! `connection` (one SMTP connection), `stream` (plaintext or TLS), `provider` (limits of large receivers),
+//! `bulk` (mail that waits for other mail). `strict_sender` tests a connection without sending mail.
 //! `own_tlsa` compares this installation's TLSA records with its certificate.
 
 mod attempt_results;

@@ -42,7 +42,7 @@ pub(super) fn observe(
     Some(ObservedConnection { policy, host: host.to_ascii_lowercase(), failure: failure.map(str::to_owned) })
 }
 
-/// Returns the result type of a failed handshake.
+/// Returns the result type (RFC 8460 §4.3) that a TLS report gives for a failed handshake.
 fn handshake_result(error: &io::Error) -> &'static str {
     let error = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());
     error.map_or("validation-failure", result_type)

@@ -15,13 +15,14 @@ use crate::dns::{LookupError, Resolver};
 pub struct TlsaComparison {
     /// The usable records, as in a zone file.
     pub published: Vec<String>,
-    /// Whether one of them matches.
+    /// Whether one of the published records matches the certificate.
     pub is_match: bool,
-    /// A record for the certificate's key; empty if the certificate is malformed.
+    /// A TLSA record that would match the certificate's key; empty if the certificate is malformed.
     pub proposed: String,
 }
 
-/// Looks up the records for a port of the host, signed or not. `None` if it has no usable ones, or the chain is empty.
+/// Looks up the TLSA records for a port of the host, whether they are signed or not, and compares them with
+/// the certificate chain. Returns `None` if the host has no usable records, or if the chain is empty.
 pub async fn compare_tlsa(
     resolver: &Resolver,
     (host, port): (&str, u16),
@@ -42,7 +43,8 @@ pub async fn compare_tlsa(
     Ok(Some(TlsaComparison { published, is_match, proposed: tlsa_of_key(leaf).unwrap_or_default() }))
 }
 
-/// Returns the value of a TLSA record for the key of a certificate (RFC 7672 §3.1.1); `None` if it is malformed.
+/// Returns the value of a TLSA record for the key of a certificate (RFC 7672 §3.1.1); `None` if the
+/// certificate is malformed.
 pub fn tlsa_of_key(leaf: &CertificateDer<'_>) -> Option<String> {
     let key = ParsedCertificate::try_from(leaf).ok()?.subject_public_key_info();
     let hash = digest(&SHA256, &key).as_ref().to_vec();

@@ -1,5 +1,6 @@
-//! Sends less mail to providers that ask for it, and slowly raises the rate again while they accept mail. A
-//! provider is identified by the names of its mail hosts, since many domains share these hosts.
+//! Slows down deliveries to providers that ask for less mail, and slowly raises the rate again while they
+//! accept mail. A provider is identified by the names of its mail hosts, since many domains share these
+//! hosts.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -18,18 +19,18 @@ use crate::smtp::codec::PeerReply;
 /// it again from the next refusal.
 pub(super) struct Providers {
     limited: Mutex<HashMap<String, Provider>>,
-    /// Parallel deliveries that are allowed to a provider that is not limited.
+    /// Number of parallel deliveries that a provider gets while it is not being limited.
     connections: usize,
     rules: Vec<ReplyRule>,
 }
 
 struct Provider {
-    /// Deliveries that may run in parallel.
+    /// Number of deliveries that may run in parallel.
     allowed: usize,
     running: usize,
     /// How many of the running deliveries are bulk mail.
     running_bulk: usize,
-    /// Messages accepted since `allowed` last changed.
+    /// Number of messages accepted since `allowed` last changed.
     accepted: usize,
     paused_until: Instant,
     next_pause: Backoff,
@@ -41,7 +42,7 @@ struct Provider {
     reply: String,
 }
 
-/// What a delivery waits for.
+/// The urgency of a delivery, which determines how it waits for a provider that is being limited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Urgency {
     /// Waits for the end of a pause, and for a free connection.
@@ -52,7 +53,7 @@ pub(super) enum Urgency {
     Requested,
 }
 
-/// The provider gets no more mail at present.
+/// The provider is being limited, and no further delivery to it may start now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Limited {
     /// Time until the next attempt.
@@ -61,7 +62,7 @@ pub(super) struct Limited {
     pub(super) reason: String,
 }
 
-/// Permit to deliver to one provider. Returned when dropped.
+/// Permit to deliver to one provider. Released when dropped.
 pub(super) struct ProviderPermit<'p> {
     providers: &'p Providers,
     name: String,
@@ -124,7 +125,8 @@ impl Providers {
 }
 
 impl ProviderPermit<'_> {
-    /// Returns what a refusal asks for. If it asks for less mail, limits the deliveries to the provider.
+    /// Interprets a refusal by the reply rules, and returns the result. If the refusal asks for less mail,
+    /// also limits the deliveries to the provider.
     pub(super) fn refused(&self, reply: &PeerReply) -> Option<Request> {
         let request = request_in(reply, &self.providers.rules)?;
         let pause = match request {
@@ -148,7 +150,7 @@ impl ProviderPermit<'_> {
             bulk_pace: Pace::new(now),
             reply: String::new(),
         });
-        // Parallel deliveries are refused together: count them once.
+        // Parallel deliveries are refused together, so their refusals count as one.
         if provider.paused_until <= now {
             provider.allowed = if pause.is_some() { 1 } else { (provider.allowed / 2).max(1) };
             provider.accepted = 0;
@@ -227,7 +229,7 @@ mod tests {
         let (first, second) = (permit().expect("free"), permit().expect("free"));
         assert_eq!(first.refused(&reply("550 5.1.1 No such user\r\n")), None);
         assert_eq!(first.refused(&reply("421 4.7.0 Too many connections\r\n")), Some(Request::Slow));
-        // Refused at the same time.
+        // The second delivery is refused at the same time as the first.
         second.refused(&reply("421 4.7.0 Too many connections\r\n"));
         let limited = providers.permit("mx2.big.example", Urgency::Personal).err().expect("a pause");
         assert!(limited.retry_after >= limits::PROVIDER_FIRST_PAUSE, "{limited:?}");

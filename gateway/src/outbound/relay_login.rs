@@ -17,7 +17,7 @@ pub(super) struct RelayLogin {
 }
 
 struct FailedLogin {
-    /// `None` if it could not be read.
+    /// The password of the failed login; `None` if the password could not be read.
     password: Option<Secret<String>>,
     reason: String,
     until: Instant,
@@ -29,8 +29,8 @@ impl RelayLogin {
         Self { config, failed: Mutex::default() }
     }
 
-    /// Reads the password. Returns the reason of the last failure instead while the login is in backoff. A
-    /// new password ends the backoff.
+    /// Reads the password and returns the credentials. While the login is in backoff, returns the reason for
+    /// the last failure instead. A changed password ends the backoff.
     pub(super) async fn credentials(&self) -> Result<ClientCredentials, String> {
         let file = &self.config.password_file;
         let password = match password_file::read(file).await {
@@ -64,7 +64,7 @@ impl RelayLogin {
         };
         let mut backoff = Backoff::new(limits::HOST_FIRST_BACKOFF, limits::HOST_MAX_BACKOFF);
         if let Some(last) = failed.as_ref().filter(|last| is_same(last)) {
-            // Parallel deliveries fail together: count them once.
+            // Parallel deliveries fail together, so their failures count as one.
             if now < last.until {
                 return;
             }

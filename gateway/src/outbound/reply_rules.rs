@@ -35,7 +35,7 @@ pub enum ReplyAction {
     Pause,
 }
 
-/// What a reply asks for, in the form that deliveries need.
+/// The action that a reply asks for: like [`ReplyAction`], but a pause includes its duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Request {
     Fail,

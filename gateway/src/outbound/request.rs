@@ -1,4 +1,4 @@
-//! What a delivery to another server gets and returns.
+//! The request and the result of a delivery to another server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub struct DeliveryRequest {
     pub request: OutgoingTransaction,
     /// The message.
     pub content: Content,
-    /// Called before the final dot: returns whether this node still has the claim.
+    /// Called before the final dot is sent. Returns whether this node still has the claim on the queue entry.
     pub claim_check: Arc<ClaimCheck>,
     /// When an administrator asked for this attempt. Hosts that failed before that time are tried even if
     /// they are in backoff.
@@ -44,14 +44,15 @@ pub type ClaimCheck = dyn Fn() -> BoxFuture<'static, bool> + Send + Sync;
 pub enum DeliveryResult {
     /// The result of each recipient, in the order of the request.
     Attempted(Vec<RecipientResult>),
-    /// Nothing was tried: too many deliveries wait for the destination, or its provider wants less mail.
+    /// Nothing was tried, because too many deliveries are waiting for the destination, or because its
+    /// provider has asked for less mail.
     Busy {
         /// Time until the next attempt.
         retry_after: Duration,
-        /// What the provider has said.
+        /// The reason for the delay, if the provider has asked for less mail.
         reason: Option<String>,
     },
-    /// The claim was lost, or could not be verified, before the message was sent.
+    /// The claim on the queue entry was lost, or could not be verified, before the message was sent.
     ClaimUnconfirmed,
 }
 
@@ -60,13 +61,13 @@ pub enum DeliveryResult {
 pub enum RecipientResult {
     /// Another server has accepted the message.
     Relayed {
-        /// Its name and address: `mx.example.org [192.0.2.1]`.
+        /// The server's name and address: `mx.example.org [192.0.2.1]`.
         host: String,
-        /// Whether it offers DSN.
+        /// Whether the server offers the DSN extension.
         dsn: bool,
-        /// Its reply.
+        /// The server's reply.
         reply: String,
-        /// TLS of the connection, or why it had none.
+        /// A description of the connection's TLS, or the reason why TLS was not used.
         tls: String,
     },
     /// Not delivered. The failure may be temporary.

@@ -1,5 +1,5 @@
-//! Routes for messages that are sent with REQUIRETLS (RFC 8689 §4.2.1). They go only to hosts with a name
-//! from an authenticated source, and with a valid certificate for that name.
+//! Routes for messages that are sent with REQUIRETLS (RFC 8689 §4.2.1). Such a message goes to a host only if
+//! the host's name comes from an authenticated source and its certificate is valid for that name.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::route_rules::{RouteRule, TlsRequirement};
 use crate::dns::RouteError;
 use crate::smtp::codec::MailDomain;
 
-/// Keeps the rules that verify certificates, by the id of the rule that they replace.
+/// Caches the variant of each route rule that verifies certificates. The key is the id of the original rule.
 #[derive(Default)]
 pub(super) struct RequiredTls {
     rules: Mutex<HashMap<usize, Arc<RouteRule>>>,
@@ -20,7 +20,7 @@ pub(super) struct RequiredTls {
 
 /// The route that results from the policies of a recipient's domain.
 pub(super) struct PolicyRoute {
-    /// For hosts without a rule of their own.
+    /// The rule for hosts that have no rule of their own.
     pub(super) rule: Arc<RouteRule>,
     pub(super) host_rules: HostRules,
     pub(super) route: Result<MailRoute, RouteError>,
@@ -55,7 +55,7 @@ impl RequiredTls {
         dane: Option<&DaneRoutes>,
     ) -> Result<Arc<RouteRule>, RouteError> {
         let has_certain_hosts = match destination {
-            // The configuration names the host.
+            // The host's name comes from the configuration, so it is trusted.
             Destination::Relay(_) | Destination::MailboxServer { .. } => true,
             Destination::Domain(MailDomain::Name(domain)) => match dane {
                 Some(dane) => dane.has_signed_hosts(domain).await?,

@@ -13,20 +13,21 @@ use crate::dns::{MailHost, MailHosts, Resolver, RouteError};
 use crate::net::TlsError;
 use crate::smtp::codec::MailDomain;
 
-/// What recipients must share to go in one transaction.
+/// Where a recipient's mail is sent. Recipients can share a transaction only if they have the same
+/// destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Destination {
     /// The mail hosts of a domain.
     Domain(MailDomain),
     /// The relay host of the route with this id, for all domains of the route.
     Relay(usize),
-    /// The server that has the mailboxes of a domain of this system. MX records are not used.
+    /// The server that has the mailboxes of one of this system's relay domains. MX records are not used.
     MailboxServer {
         /// The domain, which selects the settings for TLS and source addresses.
         domain: DomainName,
         /// Name or address of the server.
         host: String,
-        /// Its port.
+        /// The server's port.
         port: u16,
     },
 }
@@ -44,18 +45,18 @@ impl fmt::Display for Destination {
 /// A mail host with its port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteHost {
-    /// Its name.
+    /// The host's name.
     pub name: String,
-    /// Its addresses in the order to try them.
+    /// The host's addresses, in the order in which they are tried.
     pub addresses: Vec<SocketAddr>,
 }
 
-/// Hosts in the order to try them.
+/// The hosts of a destination, in the order in which they are tried.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailRoute {
-    /// Never empty.
+    /// The hosts; never empty.
     pub hosts: Vec<RouteHost>,
-    /// Whether these are all hosts of the destination.
+    /// Whether `hosts` contains all hosts of the destination.
     pub is_complete: bool,
 }
 
@@ -135,7 +136,7 @@ impl Router {
         let hosts = targets.into_iter().map(sockets).filter(|host| !host.addresses.is_empty());
         let hosts: Vec<RouteHost> = hosts.collect();
         if hosts.is_empty() {
-            // A temporary failure: an operator can correct the route.
+            // The failure is temporary, because an operator can correct the route.
             let text = "no mail host has an address of a family for which the route has a source address";
             return Err(RouteError::Temporary { status: "4.4.4", text: text.into() });
         }

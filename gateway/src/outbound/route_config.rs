@@ -1,4 +1,4 @@
-//! Settings of a route: which domains it is for, and how their mail leaves.
+//! Settings of a route: which recipient domains it applies to, and how mail to these domains is sent.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,12 +9,12 @@ use sterna_storage::types::DomainName;
 
 use crate::smtp::codec::MailDomain;
 
-/// How mail for some domains leaves.
+/// How mail to some domains is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteConfig {
-    /// The domains of its recipients.
+    /// The recipient domains to which the route applies.
     pub domains: DomainPattern,
-    /// Server that gets this mail; `None`: the MX hosts of each domain.
+    /// The relay host that receives this mail. With `None`, the mail goes to the MX hosts of each domain.
     pub relay: Option<RelayConfig>,
     /// When to use TLS, and whether to verify certificates.
     pub tls: TlsPolicy,
@@ -23,18 +23,20 @@ pub struct RouteConfig {
     /// Addresses to connect from. If the list is not empty, only the address families that occur in it are
     /// used.
     pub source_addresses: Vec<SourceAddress>,
-    /// Name in EHLO for source addresses without one of their own; `None`: that of this server.
+    /// Name to send in EHLO from source addresses that have no name of their own. With `None`, this server's
+    /// name is sent.
     pub helo_name: Option<DomainName>,
     /// Which address family of a host to try first. After that, IPv4 and IPv6 addresses alternate.
     pub first_family: AddressFamily,
 }
 
-/// An address that mail leaves from.
+/// A local IP address from which outgoing connections are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceAddress {
-    /// The address. A node that does not have it uses the route's next one.
+    /// The address. A node that does not have this address uses the route's next source address.
     pub address: IpAddr,
-    /// Name in EHLO, which should be the reverse name of the address; `None`: that of the route.
+    /// Name to send in EHLO, which should match the PTR record of the address. With `None`, the route's name
+    /// is sent.
     pub helo_name: Option<DomainName>,
 }
 
@@ -59,11 +61,11 @@ pub enum DomainPattern {
 /// A server that forwards mail to any domain, also called smarthost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RelayConfig {
-    /// Its name or IP address. MX records of the name are not used.
+    /// The relay host's name or IP address. MX records of the name are not used.
     pub host: String,
-    /// Its port.
+    /// The relay host's port.
     pub port: u16,
-    /// `None` sends without a login.
+    /// The login at the relay host. With `None`, mail is sent without a login.
     pub login: Option<LoginConfig>,
 }
 
@@ -85,7 +87,7 @@ pub enum TlsPolicy {
     Opportunistic,
     /// Always, by STARTTLS, with a certificate that is valid for the host's name.
     Required,
-    /// As `Required`, but from the start of the connection (RFC 8314 §3).
+    /// Like `Required`, but TLS is used from the start of the connection (RFC 8314 §3).
     Implicit,
 }
 

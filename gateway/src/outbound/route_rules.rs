@@ -1,4 +1,5 @@
-//! Chooses the route for a domain, and holds what its deliveries share: TLS settings and login.
+//! Chooses the route for a domain, and holds the TLS settings and the login that all deliveries on a route
+//! share.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -14,29 +15,29 @@ use crate::dns::interleave;
 use crate::net::TlsError;
 use crate::smtp::codec::MailDomain;
 
-/// A route in use.
+/// A configured route with its runtime state.
 pub(super) struct RouteRule {
-    /// Its position in [`RouteRules`]. Connections are reused within a route only.
+    /// The route's position in [`RouteRules`]. Connections are reused within a route only.
     pub(super) id: usize,
     pub(super) config: RouteConfig,
     /// `None` if the route uses no TLS.
     pub(super) tls: Option<Arc<rustls::ClientConfig>>,
     /// `None` if the route has no relay host, or one without a login.
     pub(super) login: Option<RelayLogin>,
-    /// Set if the requirement for TLS does not come from the configuration.
+    /// Why TLS is required, if the requirement does not come from the configuration.
     pub(super) required_by: Option<TlsRequirement>,
 }
 
 /// Why a destination requires TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TlsRequirement {
-    /// Its MTA-STS policy.
+    /// The destination has an MTA-STS policy that requires TLS.
     MtaSts,
-    /// TLSA records of the host.
+    /// The host has TLSA records.
     Dane,
-    /// The host has TLSA records, but none of them is usable for verifying it.
+    /// The host has TLSA records, but none of them is usable for verifying its certificate.
     DaneUnverified,
-    /// The sender of the message, by REQUIRETLS.
+    /// The sender of the message has used REQUIRETLS.
     Sender,
 }
 
@@ -109,7 +110,7 @@ impl RouteRule {
         self.config.source_addresses.iter().filter(move |source| source.family() == family)
     }
 
-    /// Returns the usable ones of a host's addresses, in the order to try them.
+    /// Returns the addresses of a host that this route can use, in the order in which they are tried.
     pub(super) fn usable_addresses(&self, addresses: Vec<IpAddr>) -> Vec<IpAddr> {
         let is_usable = |address: &IpAddr| {
             self.config.source_addresses.is_empty()
@@ -127,7 +128,7 @@ impl RouteRule {
     }
 }
 
-/// All routes; the last one is for domains that no other matches.
+/// All routes. The last route is the fallback for domains that match no other route.
 #[derive(Clone)]
 pub(super) struct RouteRules(Arc<[Arc<RouteRule>]>);
 
@@ -156,7 +157,7 @@ impl RouteRules {
         best.expect("the last route matches every domain")
     }
 
-    /// Returns the route with the most specific pattern for the domain among those without a relay host.
+    /// Like [`Self::for_domain`], but considers only routes without a relay host.
     pub(super) fn without_relay_host(&self, domain: &DomainName) -> &Arc<RouteRule> {
         let domain = MailDomain::Name(domain.clone());
         let rules = self.0.iter().rev().filter(|rule| rule.config.relay.is_none());
@@ -164,7 +165,7 @@ impl RouteRules {
         best.expect("the last route has no relay host")
     }
 
-    /// Returns the route with this id; the last one if there is none.
+    /// Returns the route with this id, or the last route if the id is unknown.
     pub(super) fn by_id(&self, id: usize) -> &Arc<RouteRule> {
         &self.0[id.min(self.0.len() - 1)]
     }

@@ -1,4 +1,4 @@
-//! Delivers to other servers, with limits on parallel deliveries and connections that are reused.
+//! Delivers to other servers. Limits the number of parallel deliveries, and reuses connections.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -42,7 +42,7 @@ struct Inner {
     sts: OnceLock<StsRoutes>,
     /// Set if TLSA records are followed.
     dane: OnceLock<DaneRoutes>,
-    /// For messages with REQUIRETLS.
+    /// Chooses the routes for messages with REQUIRETLS.
     required_tls: RequiredTls,
 }
 
@@ -52,8 +52,8 @@ impl Outbound {
         Self::with_times(resolver, config, limits::OUTBOUND_IDLE, limits::OUTBOUND_GREETING_TIMEOUT)
     }
 
-    // `idle` is how long unused connections are kept, `greeting_timeout` how long every delivery waits for a
-    // slow host.
+    // `idle` is how long unused connections are kept. `greeting_timeout` is how long every delivery waits for
+    // a slow host.
     pub(super) fn with_times(
         resolver: Resolver,
         config: OutboundConfig,
@@ -97,8 +97,8 @@ impl Outbound {
         self.inner.dane.get_or_init(|| DaneRoutes::new(resolver));
     }
 
-    /// Returns whether TLSA records are followed. Logs a warning if they should be, and the name servers do not validate
-    /// answers.
+    /// Returns whether TLSA records are followed. Logs a warning if DANE is enabled but the name servers do
+    /// not validate DNSSEC.
     pub async fn follows_tlsa_records(&self) -> bool {
         match self.inner.dane.get() {
             Some(dane) => dane.is_active().await,
@@ -121,8 +121,8 @@ impl Outbound {
         &self.inner.config
     }
 
-    /// Closes connections that were idle for too long. When shutdown starts, closes all, keeps no new ones,
-    /// and returns.
+    /// Closes connections that were idle for too long. When shutdown starts, closes all idle connections,
+    /// stops caching connections, and returns.
     pub async fn close_idle_connections(self, drain: Drain) {
         let connections = &self.inner.servers.connections;
         let mut ticks = tokio::time::interval(connections.max_idle() / 2);
@@ -139,7 +139,7 @@ impl Outbound {
         }
     }
 
-    /// Waits until it is the turn of this delivery.
+    /// Waits for the permits that this delivery needs before it can start.
     async fn permits(&self, job: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
         let destination = job.destination.to_string();
         let is_bulk = job.is_bulk || reports::is_report_sender(&job.request.sender);

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use crate::smtp::codec::ReversePath;
 
-/// Hash of a reverse-path. It is the same on all nodes of a release.
+/// Hash of a reverse-path. The hash is the same on all nodes that run the same release.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct SenderKey(u64);
 
@@ -13,7 +13,7 @@ impl SenderKey {
         Self(BuildHasherDefault::<DefaultHasher>::default().hash_one(sender))
     }
 
-    /// Returns the sender's position among `count` choices; 0 if there are none.
+    /// Returns the index that this sender gets among `count` choices; 0 if `count` is 0.
     pub(super) fn choose(self, count: usize) -> usize {
         (self.0 % count.max(1) as u64) as usize
     }

@@ -1,4 +1,5 @@
-//! Fits a message to one server: its encoding, and the recipients that the server can take.
+//! Adapts a message to what one server supports: converts its encoding, and selects the recipients that the
+//! server can accept.
 
 use super::attempt_results::AttemptResults;
 use super::connection::{ClientConnection, ConnectionError};
@@ -8,7 +9,7 @@ use crate::deliver::RecipientFailure;
 use crate::smtp::client::{Extensions, OutgoingTransaction};
 use crate::smtp::codec::parameter::{BodyKind, SenderTls};
 
-/// A message as one server accepts it.
+/// A message in the form that one particular server accepts.
 pub(super) struct ServerMessage<'r> {
     request: &'r OutgoingTransaction,
     pub(super) content: Content,
@@ -30,8 +31,8 @@ impl<'r> ServerMessage<'r> {
         Ok(Self { request, content, body: BodyKind::SevenBit, smtp_utf8: false })
     }
 
-    /// Creates the transaction for those of the `wanted` recipients that the server can accept. The others
-    /// get a failure and are removed from `wanted`.
+    /// Creates the transaction for the recipients in `wanted` that the server can accept. The other
+    /// recipients get a failure and are removed from `wanted`.
     pub(super) fn transaction(
         &self,
         wanted: &mut Vec<usize>,
@@ -60,7 +61,7 @@ impl<'r> ServerMessage<'r> {
             size_octets: self.content.octets(),
             body: self.body,
             smtp_utf8: self.smtp_utf8,
-            // The parameter is allowed only with TLS.
+            // The REQUIRETLS parameter is allowed only with TLS.
             sender_tls: if session.is_secured { request.sender_tls } else { SenderTls::Unspecified },
             return_content: request.return_content,
             envelope_id: request.envelope_id.clone(),

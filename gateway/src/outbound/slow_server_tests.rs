@@ -13,10 +13,10 @@ use crate::dns::test_zone::TestZone;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// When a server replies to MAIL and RCPT; it greets at once.
+/// How a server delays its replies to MAIL and RCPT. The greeting is never delayed.
 #[derive(Clone, Copy)]
 enum Delay {
-    /// After this time.
+    /// The whole reply is sent after this time.
     Reply(Duration),
     /// This time passes before each octet.
     Octet(Duration),

@@ -58,7 +58,7 @@ impl ClientStream {
         }
     }
 
-    /// Returns the certificates of the server, its own first; none in plaintext.
+    /// Returns the server's certificate chain, leaf first. The chain is empty in plaintext.
     pub(super) fn certificates(&self) -> &[CertificateDer<'static>] {
         let Self::Tls(stream) = self else { return &[] };
         stream.get_ref().1.peer_certificates().unwrap_or_default()

@@ -1,5 +1,5 @@
-//! Applies the MTA-STS policy of a destination to its route: which hosts remain, and TLS with a valid
-//! certificate.
+//! Applies the MTA-STS policy of a destination to its route: removes the hosts that the policy does not list,
+//! and requires TLS with a valid certificate.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use crate::smtp::codec::MailDomain;
 /// requirements.
 pub(super) struct StsRoutes {
     policies: StsPolicies,
-    /// Rules that require TLS, by the id of the rule that they replace.
+    /// The variant of each route rule that requires TLS. The key is the id of the original rule.
     enforcing: Mutex<HashMap<usize, Arc<RouteRule>>>,
 }
 
-/// How to deliver to a destination by its policy.
+/// How to deliver to a destination according to its MTA-STS policy.
 pub(super) struct StsRoute {
     pub(super) rule: Arc<RouteRule>,
     pub(super) route: Result<MailRoute, RouteError>,

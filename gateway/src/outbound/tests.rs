@@ -1,4 +1,4 @@
-//! Deliveries to servers on loopback; each is a socket that replies from a table.
+//! Tests of deliveries to servers on loopback. Each server is a socket that takes its replies from a table.
 
 mod sts;
 
@@ -39,7 +39,7 @@ struct Answers {
     messages: Option<usize>,
     /// The only accepted password for AUTH PLAIN.
     password: Option<&'static str>,
-    /// Offers STARTTLS, with this certificate; without one the handshake fails.
+    /// If set, the server offers STARTTLS. With `Some(None)` it has no certificate, so the handshake fails.
     tls: Option<Option<ServerTls>>,
 }
 
@@ -155,8 +155,8 @@ pub(super) fn at(host: u8, port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 1, host], port))
 }
 
-/// Returns a port that is free on the addresses of this file. It stays bound on another address, so that no other test
-/// gets it.
+/// Returns a port that is free on the loopback addresses that the tests in this file use. The port stays
+/// bound on another address, so that no other test gets it.
 pub(super) async fn free_port() -> u16 {
     let probe = std::net::TcpListener::bind("127.0.1.1:0").expect("loopback");
     Box::leak(Box::new(probe)).local_addr().expect("bound").port()
@@ -197,7 +197,8 @@ fn job(outbound: &Outbound, recipients: &[&str]) -> DeliveryRequest {
     }
 }
 
-/// The status of each recipient, such as `2.0.0`, or the host that accepted it.
+/// Delivers a message. Returns for each recipient the host that accepted it, or the status code of the
+/// failure.
 pub(super) async fn run(outbound: &Outbound, recipients: &[&str]) -> Vec<String> {
     shown(outbound.deliver(&job(outbound, recipients)).await)
 }
@@ -268,7 +269,8 @@ async fn refusal_by_every_host_is_permanent() {
     let (outbound, _zone) = outbound(port, &records).await;
     server(at(2, port), Answers { greeting: Some("554 no SMTP service here"), ..Answers::default() }).await;
     assert_eq!(run(&outbound, &["b@y.test", "c@y.test"]).await, ["5.3.2", "5.3.2"]);
-    // Nothing listens at the second host, or it is busy: it may accept the mail later.
+    // Nothing listens at the second host, or that host is busy. The failure is temporary, because the host
+    // may accept the mail later.
     assert!(run(&outbound, &["b@x.test"]).await[0].starts_with('4'));
     assert!(run(&outbound, &["b@x.test"]).await[0].starts_with('4'), "the host is known to be unavailable");
     let (outbound, _zone) = self::outbound(port, &records).await;
@@ -378,7 +380,7 @@ async fn mail_waits_if_tls_worked_before() {
         let port = free_port().await;
         let (outbound, _zone) = outbound(port, &["x A 127.0.1.2"]).await;
         let (replaced, is_replaced) = watch::channel(false);
-        // Each connection carries one message, so that the second one needs another handshake.
+        // Each connection carries one message, so that the second message needs another handshake.
         let first = Answers { tls: Some(Some(tls.clone())), messages: Some(1), ..Answers::default() };
         let second = Answers { tls: later, ..Answers::default() };
         let seen = server_with(at(2, port), move || match *is_replaced.borrow() {
@@ -583,7 +585,8 @@ async fn refused_relay_login_defers_mail() {
     let (outbound, _zone) = with_routes(port, &[], vec![route]).await;
     let answers = Answers { offers: &["AUTH PLAIN"], password: Some("right"), ..Answers::default() };
     let seen = server(at(2, port), answers).await;
-    // Providers lock accounts after many wrong passwords: the second delivery does not try again.
+    // Providers lock accounts after many wrong passwords, so the second delivery does not try to log in
+    // again.
     for _ in 0..2 {
         assert_eq!(run(&outbound, &["b@x.example"]).await, ["4.7.8"]);
         assert_eq!(count(&seen, "AUTH"), 1);

@@ -26,7 +26,8 @@ use crate::{limits, metrics};
 
 impl Worker {
     /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.
-    /// `slot` is the entry's permit under the limit on entries that this node processes at once.
+    /// `slot` is the permit that counts the entry towards the number of entries that this node may process at
+    /// once.
     pub(super) async fn attempt(&self, claim: Claim, slot: OwnedSemaphorePermit) {
         let id = claim.entry.id;
         spans::record_message(id);
@@ -38,8 +39,8 @@ impl Worker {
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let due = recipients_to_try(&envelope, self.inner.parts.queue.now());
         let servers = self.mailbox_servers(id, &envelope).await;
-        // This system accepted mail from outside for a recipient on a mailbox server. If that delivery fails,
-        // the mail is put on hold and the sender gets no DSN.
+        // If mail from outside cannot be delivered to a recipient's mailbox server, the mail is put on hold
+        // and the sender gets no DSN.
         envelope.was_held |= servers.has_any() && envelope.origin.account.is_none();
         let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
         let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
@@ -71,8 +72,8 @@ impl Worker {
         self.end_attempt(&claim, envelope, &servers).await;
     }
 
-    /// Returns the time at which an administrator asked for a retry, if any. Such a request is recognized by
-    /// the entry being due earlier than all of its pending recipients.
+    /// Returns the time at which an administrator asked for a retry, if any. There was such a request if the
+    /// entry is due earlier than all of its pending recipients.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -84,7 +85,8 @@ impl Worker {
         self.inner.parts.deliverer.trace()
     }
 
-    /// Ends the claim on an entry of a newer release, so that a node which runs that release can claim it.
+    /// Ends the claim on an entry that a newer release has written, so that a node which runs that release
+    /// can claim the entry.
     async fn leave_to_newer(&self, claim: &Claim) {
         let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
         tracing::warn!(%id, "queue entry was written by a newer release, leaving it to a node that runs it");
@@ -97,7 +99,7 @@ impl Worker {
         }
     }
 
-    /// Holds an entry that cannot be decoded, until an operator acts on it.
+    /// Puts an entry that cannot be decoded on hold, until an operator acts on it.
     async fn hold_unreadable(&self, claim: &Claim, error: &Error) {
         tracing::error!(id = %claim.entry.id, %error, "cannot decode queue entry, holding it");
         self.hold(claim, &claim.entry.payload).await;
@@ -158,8 +160,8 @@ impl Worker {
         held.map_err(|error| Error::Overloaded(error.to_string().into()))
     }
 
-    /// Records failures. The jitter comes from the queue id, so that recipients that failed together are
-    /// retried together, in one transaction (RFC 5321 §4.5.4.1).
+    /// Records failures. The jitter of the retry time is derived from the queue id, so that recipients that
+    /// failed together are retried together, in one transaction (RFC 5321 §4.5.4.1).
     pub(super) fn record_failures(
         &self,
         id: QueueId,
@@ -191,7 +193,7 @@ impl Worker {
         }
     }
 
-    /// Fails the remaining recipients for which the entry has expired (RFC 3463 X.4.7).
+    /// Fails each remaining recipient for which the time to retry has run out (RFC 3463 X.4.7).
     fn give_up_expired(&self, claim: &Claim, envelope: &mut Envelope, servers: &MailboxServers) {
         if !servers.is_complete() {
             return;
@@ -255,18 +257,18 @@ impl Worker {
             let (id, body) = (claim.entry.id, claim.entry.body);
             let mut report = self.stage_report(id, Some(body), &envelope, &due).await;
             if tries.is_at_max() && matches!(report, Err(Error::Corrupt(_))) {
-                // The body has stayed corrupt over many retries: send the DSN without it.
+                // The body has stayed corrupt over many retries, so the DSN is sent without the body.
                 report = self.stage_report(id, None, &envelope, &due).await;
             }
             let ended = match report {
                 Ok(report) => self.commit_end(claim, &reported, next, report).await,
-                // The domain is gone: no DSN can be created, now or later.
+                // The domain no longer exists, so no DSN can be created, now or later.
                 Err(Error::NotFound(what)) => {
                     tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
                     self.commit_end(claim, &reported, next, None).await
                 }
-                // While no DSN can be created, save the state without `reported`: a node that takes over must
-                // not send the message again, but still has to send the DSN.
+                // While no DSN can be created, save the state without setting `reported`. A node that takes
+                // over then does not send the message again, but still sends the DSN.
                 Err(error) if self.save_progress(claim, &envelope).await => Err(error),
                 Err(_) => return,
             };
@@ -318,8 +320,8 @@ impl Worker {
     }
 }
 
-/// Returns the recipients to try now: those that are due, or all unfinished ones if the entry was made due
-/// before any of them.
+/// Returns the recipients to try now. These are normally the recipients that are due. If the entry was made
+/// due earlier than any of its recipients, they are all recipients without a final result.
 fn recipients_to_try(envelope: &Envelope, now: Timestamp) -> Vec<usize> {
     let left = || (0..envelope.recipients.len()).filter(|at| !envelope.recipients[*at].is_final());
     let due: Vec<usize> = left().filter(|at| envelope.recipients[*at].next_attempt <= now).collect();

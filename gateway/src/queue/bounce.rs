@@ -25,9 +25,9 @@ use crate::trace::steps;
 /// The reason that a DSN to another system gives if delivery failed at the target of a forwarding address.
 const FORWARD_FAILED: &str = "the address sends its mail on, and that failed";
 
-/// Returns the recipients that need a DSN, by position, with the action to report. `age` is that of the
-/// message. Empty for the null sender. No
-/// failure is reported for a message that a backup region has held.
+/// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
+/// of the message. The result is empty for the null sender. No failure is reported for a message that a
+/// backup region has held.
 pub(super) fn due_reports(
     envelope: &Envelope,
     schedule: &RetrySchedule,
@@ -72,11 +72,13 @@ pub(super) struct StagedReport {
 }
 
 impl Worker {
-    /// Creates the DSN for a queue entry; `None` if none is due or its recipient does not exist. Without
-    /// `body`, because the stored one is unreadable, the DSN contains only the message's added header.
+    /// Creates the DSN for a queue entry; `None` if none is due or its recipient does not exist. The caller
+    /// passes no `body` if the stored body is unreadable; the DSN then contains only the message's added
+    /// header.
     ///
-    /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` reduces a long
-    /// one to its header by its length, so `HEADER_OCTETS` must be at least `DSN_RETURN_OCTETS`.
+    /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` decides from
+    /// the length of its input whether to return only the header, so `HEADER_OCTETS` must be at least
+    /// `DSN_RETURN_OCTETS`.
     pub(super) async fn stage_report(
         &self,
         id: QueueId,
@@ -99,7 +101,8 @@ impl Worker {
             _held = Some(self.reserve_memory(octets.min(reader.len())).await?);
             message.extend_from_slice(&reader.read_all(0..octets).await?);
         }
-        // Wall clock for people, the queue's clock for scheduling.
+        // `now` is from the wall clock, because people read it. `due_at` is from the queue's clock, because
+        // it is used for scheduling.
         let (now, due_at) = (Timestamp::now(), parts.queue.now());
         let facts =
             ReportContext { host: &parts.outbound.config().host, now, schedule: &self.inner.schedule };
@@ -131,9 +134,9 @@ impl Worker {
         Ok(Some(StagedReport { entry, staged }))
     }
 
-    /// Returns the DKIM-Signature fields of a report. Its author is an address of this server's host name, so
-    /// the report is signed by the closest domain above that name, which DMARC accepts as aligned
-    /// (RFC 7489 §3.1.1). Empty if that domain is not served here.
+    /// Returns the DKIM-Signature fields of a report. The report's From address is at this server's host
+    /// name, so the report is signed by the closest domain above that name. DMARC accepts this signature as
+    /// aligned (RFC 7489 §3.1.1). The result is empty if that domain is not served here.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();
@@ -170,8 +173,8 @@ struct ReportContext<'a> {
     schedule: &'a RetrySchedule,
 }
 
-/// Returns whether the DSN contains the whole message: only if it reports a failure and the sender asked for
-/// it (RFC 3461 §4.3).
+/// Returns whether the DSN contains the whole message. It does so only if it reports a failure and the sender
+/// asked for the whole message (RFC 3461 §4.3).
 fn returns_all(envelope: &Envelope, due: &[(usize, Action)]) -> bool {
     let has_failure = due.iter().any(|(_, action)| *action == Action::Failed);
     has_failure && envelope.return_content == Some(DsnReturn::Full)

@@ -1,5 +1,5 @@
-//! Recipients in domains that relay their mail: the directory names the server that has their mailboxes. MX records
-//! are not used, since they lead back here.
+//! Finds the mailbox servers for recipients in relay domains. The directory names the server that has the
+//! mailboxes of such a domain. MX records are not used, since they point back to this system.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,10 +12,10 @@ use crate::outbound::Destination;
 use crate::reports::is_report_sender;
 use crate::smtp::codec::{MailDomain, ReversePath};
 
-/// The servers for the pending recipients of one message.
+/// The mailbox servers for the pending recipients of one message.
 pub(super) struct MailboxServers {
     by_domain: HashMap<DomainName, Destination>,
-    /// Whether the directory has answered for every domain.
+    /// Whether the directory lookup succeeded for every recipient domain.
     is_complete: bool,
 }
 
@@ -28,12 +28,13 @@ impl MailboxServers {
         }
     }
 
-    /// Returns whether the message has a recipient at such a server.
+    /// Returns whether any recipient of the message is on a mailbox server.
     pub(super) fn has_any(&self) -> bool {
         !self.by_domain.is_empty()
     }
 
-    /// Returns whether the directory has answered for every domain. If not, the server of a recipient may be missing.
+    /// Returns whether the directory lookup succeeded for every recipient domain. If not, the mailbox server
+    /// of a recipient may be missing.
     pub(super) fn is_complete(&self) -> bool {
         self.is_complete
     }
@@ -68,7 +69,8 @@ impl Worker {
         found
     }
 
-    /// Returns the retry times for a recipient of mail from this envelope sender.
+    /// Returns the retry schedule for a recipient. The schedule also depends on the message's envelope
+    /// sender.
     pub(super) fn schedule_for(
         &self,
         sender: &ReversePath,

@@ -2,7 +2,9 @@
 //! `sterna_storage::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the deliveries.
 //!
 //! Reading order: [`schedule`] (retry times, pure), `attempt` (one delivery attempt for one entry), `remote`
-//! (its remote recipients), `groups` (its recipients with members), `mailbox_servers` (recipients of domains that relay their mail), `bounce` (the DSNs that are due), [`Worker`] (all entries, until shutdown).
+//! (remote recipients), `groups` (recipients that are groups or mailing lists), `mailbox_servers` (recipients
+//! of domains that relay their mail), `bounce` (the DSNs that are due), [`Worker`] (all entries, until
+//! shutdown).
 
 mod attempt;
 mod bounce;

@@ -30,15 +30,15 @@ use crate::{limits, metrics};
 /// Recipients that share a transaction, by their positions in the envelope.
 struct Group {
     destination: Destination,
-    /// The address that sends the message on to them.
+    /// The local address that forwards the message to these recipients, if any.
     forwarded_by: Option<String>,
-    /// Return path and List-Unsubscribe field for this member, if a mailing list has sent the message on. The group then
-    /// has one recipient.
+    /// The return path and the List-Unsubscribe field for one member, if the message comes from a mailing
+    /// list. That member is then the only recipient in the group.
     copy: Option<ListCopy>,
     positions: Vec<usize>,
 }
 
-/// A message that a mailing list has sent on, to be signed for each member.
+/// A message that a mailing list distributes. It is signed separately for each member.
 struct ListMessage {
     added_header: String,
     octets: Bytes,
@@ -48,15 +48,17 @@ struct ListMessage {
 /// Recipients to try in one attempt, by their positions in the envelope.
 pub(super) struct DueRecipients {
     pub(super) positions: Vec<usize>,
-    /// Whether the directory replica is current, so that remote recipients are certainly not local.
+    /// Whether the directory replica is current. Only then is it certain that the remote recipients have not
+    /// become local.
     pub(super) is_current: bool,
     /// When an administrator asked for the attempt.
     pub(super) retry_requested: Option<Instant>,
-    /// Where recipients in relay domains have their mailboxes.
+    /// The mailbox servers of recipients in relay domains.
     pub(super) servers: MailboxServers,
 }
 
-/// Results of one group: positions, and results in the same order.
+/// Results of one group: the positions of its recipients in the envelope, and their results in the same
+/// order.
 struct GroupResult {
     positions: Vec<usize>,
     delivery: DeliveryResult,
@@ -65,8 +67,8 @@ struct GroupResult {
 impl Worker {
     /// Delivers to the remote recipients. Returns `false` if the claim is lost.
     ///
-    /// Releases the queue slot before the deliveries start: they have limits of their own, and slow ones must not keep
-    /// other entries waiting.
+    /// Releases the queue slot before the deliveries start, because deliveries have limits of their own, and
+    /// slow deliveries must not keep other entries waiting.
     pub(super) async fn deliver_remote(
         &self,
         claim: &Claim,
@@ -102,8 +104,8 @@ impl Worker {
             }
             requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
         }
-        // Release the slot and the loaded message: deliveries may take long, and they read the body piece by
-        // piece.
+        // Release the slot and the loaded message, because deliveries may take long, and they read the body
+        // piece by piece.
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)
@@ -120,7 +122,7 @@ impl Worker {
         while let Some(tried) = running.next().await {
             finished += 1;
             self.record_results(claim.entry.id, envelope, &due.servers, tried);
-            // Save results at once, so that a crash does not send the message again.
+            // Save results at once, so that the message is not sent again after a crash.
             if finished < total && !self.save_progress(claim, envelope).await {
                 return false;
             }
@@ -128,7 +130,8 @@ impl Worker {
         true
     }
 
-    /// Groups recipients that can share a transaction: same destination and header, limited number.
+    /// Groups the recipients that can share a transaction because they have the same destination and get the
+    /// same header. The size of a group is limited.
     fn groups(&self, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
         let outbound = &self.inner.parts.outbound;
         let mut by_destination: BTreeMap<(Destination, Option<String>, Option<usize>), Vec<usize>> =
@@ -175,8 +178,8 @@ impl Worker {
         Ok((Content::stored(head, reader, budget), list_message))
     }
 
-    /// Adds the fields that are specific to a member, and a signature of the list's domain that covers them
-    /// (RFC 8058 §4).
+    /// Adds the header fields that are specific to a member of a mailing list, and a DKIM signature of the
+    /// list's domain that covers these fields (RFC 8058 §4).
     async fn with_copy(
         &self,
         request: DeliveryRequest,
@@ -242,7 +245,7 @@ impl Worker {
         }
     }
 
-    /// Postpones recipients without an attempt.
+    /// Postpones recipients without counting an attempt.
     fn postpone(&self, envelope: &mut Envelope, positions: &[usize], by: Duration) {
         let next_attempt = self.inner.parts.queue.now().plus(by);
         for at in positions {
@@ -294,7 +297,8 @@ impl Worker {
     }
 }
 
-/// Notes why recipients that were not tried yet have to wait, for reports to the sender.
+/// Records why recipients have to wait, so that a DSN can give the reason. Applies only to recipients that
+/// have not been tried yet.
 fn note_reason(envelope: &mut Envelope, positions: &[usize], reason: &str) {
     for at in positions {
         let recipient = &envelope.recipients[*at];

@@ -9,13 +9,13 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, Rec
 use crate::deliver::{RecipientFailure, expand, storage_reply};
 use crate::outbound::{DeliveryResult, RecipientResult};
 
-/// Status if the only mail hosts of a domain are this server itself (RFC 5321 §5.1).
+/// The status code for a domain that has no mail host other than this server (RFC 5321 §5.1).
 const ROUTING_LOOP: &str = "5.4.6";
 
 impl Worker {
     /// Resolves the due remote recipients again, and replaces those that are now local. Returns the
     /// recipients to try, and whether every answer came from a current directory replica. The replica is not
-    /// current while this node is cut off.
+    /// current while this node is cut off from its cluster.
     pub(super) async fn reresolve_local(
         &self,
         id: QueueId,
@@ -62,15 +62,15 @@ impl Worker {
     }
 }
 
-/// Returns the failure for an unknown recipient. It is temporary, since the accounts of a new domain may be
-/// created a moment after the domain.
+/// Returns the failure for an unknown recipient. The failure is temporary, since the accounts of a new domain
+/// may be created a moment after the domain.
 fn no_such_user() -> RecipientFailure {
     let (status, text) = ("4.1.1".to_owned(), storage_reply::NO_SUCH_USER.text().to_owned());
     RecipientFailure { is_temporary: true, status, text, host: None }
 }
 
-/// Replaces a recipient by its expansion, keeping DSN options and attempts. Leaves out those that receive the
-/// message already. Returns the positions of the new recipients.
+/// Replaces a recipient by its expansion, keeping DSN options and attempts. Leaves out addresses that are
+/// already recipients of the message. Returns the positions of the new recipients.
 fn replace_recipient(
     envelope: &mut Envelope,
     index: usize,
@@ -102,8 +102,8 @@ fn replace_recipient(
     positions
 }
 
-/// Turns the failure "the mail hosts are this server" into a temporary one, because the domain may have
-/// become local without this node knowing it yet.
+/// Makes a routing loop (the domain's only mail host is this server) a temporary failure, because the domain
+/// may have become local without this node knowing it yet.
 pub(super) fn loop_as_temporary(delivery: DeliveryResult) -> DeliveryResult {
     let doubt = |outcome: RecipientResult| match outcome {
         RecipientResult::Refused(refusal) if refusal.status == ROUTING_LOOP && refusal.host.is_none() => {

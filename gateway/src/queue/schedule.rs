@@ -1,5 +1,5 @@
-//! Decides when to retry, report a delay and give up: pure functions of times and counts. Times are those of
-//! the queue's clock (`sterna_storage::queue::Queue::now`).
+//! Decides when to retry, when to report a delay and when to give up. These are pure functions of times and
+//! counts. All times are from the queue's clock (`sterna_storage::queue::Queue::now`).
 
 use std::time::Duration;
 
@@ -32,9 +32,9 @@ impl Default for RetrySchedule {
 }
 
 impl RetrySchedule {
-    /// Returns the schedule for mail that waits for the server with its recipients' mailboxes. This server
-    /// has the only copy, so the mail is retried for longer than other mail. The backoff is short, so that
-    /// the mail arrives soon after the server is back.
+    /// Returns the schedule for mail to the mailbox server of a relay domain. This system has the only copy,
+    /// so the mail is retried for longer than other mail. The backoff is short, so that the mail arrives soon
+    /// after the mailbox server is back.
     pub fn for_mailbox_servers(&self) -> Self {
         Self {
             first_backoff: self.first_backoff.min(limits::MAILBOX_SERVER_MAX_BACKOFF),
@@ -44,8 +44,8 @@ impl RetrySchedule {
         }
     }
 
-    /// Returns the schedule for reports to other domains. They expire early, because the next report follows
-    /// a day later and many report addresses are dead.
+    /// Returns the schedule for DMARC and TLS reports to other domains. These reports expire early, because
+    /// the next report follows a day later and many report addresses are dead.
     pub fn for_reports(&self) -> Self {
         Self { give_up_after: self.give_up_after.min(limits::REPORT_LIFETIME), ..self.clone() }
     }
@@ -53,23 +53,23 @@ impl RetrySchedule {
     /// Returns the time of the next attempt after `attempts` failures, the last one at `now`. `jitter`, from
     /// 0 to 1, makes the backoff up to 20 % longer, so that messages that failed together are not all retried
     /// at once. The backoff is never shorter than configured, because a server with greylisting would refuse
-    /// the retry.
+    /// an earlier retry.
     pub fn next_attempt(&self, now: Timestamp, attempts: u32, jitter: f64) -> Timestamp {
         let backoff = Backoff::new(self.first_backoff, self.max_backoff).after(attempts.saturating_sub(1));
         now.plus(backoff.longest_delay().mul_f64(1.0 + 0.2 * jitter.clamp(0.0, 1.0)))
     }
 
-    /// Returns when a message received at that time expires.
+    /// Returns when a message that arrived at `received` expires.
     pub fn expiry(&self, received: Timestamp) -> Timestamp {
         received.plus(self.give_up_after)
     }
 
-    /// Returns whether a message received at that time has expired.
+    /// Returns whether a message that arrived at `received` has expired.
     pub fn is_expired(&self, received: Timestamp, now: Timestamp) -> bool {
         now >= self.expiry(received)
     }
 
-    /// Returns whether the sender of a message of that age should get a DSN about the delay.
+    /// Returns whether a message of this age is late enough for its sender to get a DSN about the delay.
     pub fn is_late(&self, age: Duration) -> bool {
         age >= self.report_delay_after
     }

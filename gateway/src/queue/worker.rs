@@ -1,5 +1,5 @@
-//! Claims due queue entries, up to a configured number at a time, until shutdown; then finishes those in
-//! progress.
+//! Claims and processes due queue entries, up to a configured number at a time. At shutdown, finishes the
+//! entries that are in progress.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,8 @@ use crate::scripts::MailFilter;
 #[derive(Debug, Clone, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkerConfig {
-    /// Maximum number of entries processed at once, not counting those in delivery to other servers.
+    /// Maximum number of entries processed at once, not counting entries that are being delivered to other
+    /// servers.
     pub entries: usize,
     /// Backoff after the first failure, in seconds; doubles up to `retry_longest_s`.
     pub retry_first_s: u64,
@@ -81,7 +82,7 @@ pub struct WorkerParts {
     pub outbound: Outbound,
     /// Limits the memory of messages that are read whole.
     pub budget: MemoryBudget,
-    /// Runs the scripts of the members of groups.
+    /// Runs the Sieve scripts of group members.
     pub filter: MailFilter,
     /// Base URL of the links by which members leave mailing lists. If it is `None`, members write to the
     /// list's owners instead.
@@ -97,9 +98,9 @@ pub struct Worker {
 pub(super) struct Inner {
     pub(super) parts: WorkerParts,
     pub(super) schedule: RetrySchedule,
-    /// For recipients with mailboxes on another server of their domain.
+    /// Retry schedule for recipients on the mailbox server of a relay domain.
     pub(super) relay_schedule: RetrySchedule,
-    /// For reports to other domains.
+    /// Retry schedule for DMARC and TLS reports to other domains.
     pub(super) report_schedule: RetrySchedule,
     /// DKIM signers for reports.
     pub(super) signers: SignerCache,
@@ -117,7 +118,7 @@ impl Worker {
     }
 
     /// Runs until shutdown starts. Each entry in progress is a task of `drain`, so that shutdown waits for
-    /// it; so is the task that closes idle outbound connections.
+    /// it. Idle outbound connections are closed by another task of `drain`.
     pub async fn run(&self, drain: Drain) {
         drain.spawn(self.inner.parts.outbound.clone().close_idle_connections(drain.clone()));
         let permits = Arc::new(Semaphore::new(self.inner.entries));
@@ -153,7 +154,7 @@ impl Worker {
 
     /// Claims as many due entries as the limit permits; waits if there are none.
     async fn take_due(&self, permits: &Arc<Semaphore>, drain: &Drain) {
-        // Wait for one free place at least; the semaphore is never closed.
+        // Wait until at least one permit is free. The semaphore is never closed.
         let Ok(room) = permits.clone().acquire_owned().await else { return };
         let limit = (permits.available_permits() + 1).min(limits::QUEUE_CLAIMS);
         drop(room);

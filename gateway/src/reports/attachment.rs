@@ -1,5 +1,5 @@
-//! Finds the files with reports in a message. Their type is recognized by their first octets: names and media types are
-//! often wrong.
+//! Finds the report files in a message. The type of a file is recognized by its first octets, because file
+//! names and media types are often wrong.
 
 use std::io::{Cursor, Read};
 

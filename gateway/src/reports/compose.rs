@@ -1,4 +1,4 @@
-//! Composes reports to other domains from what was observed.
+//! Composes DMARC and TLS reports to other domains from this system's observations.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -20,13 +20,13 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 
 /// What all reports about a day and a domain have in common.
 pub(super) struct ReportContext<'a> {
-    /// The domain of this system that sends them.
+    /// The local domain that sends the reports.
     pub(super) submitter: &'a str,
-    /// Where people can ask about them.
+    /// The address to which people can send questions about the reports.
     pub(super) contact: &'a str,
     /// The day, counted from 1970.
     pub(super) day: u32,
-    /// The domain that they are about.
+    /// The domain that the reports are about.
     pub(super) domain: &'a str,
 }
 
@@ -43,7 +43,7 @@ impl ReportContext<'_> {
     }
 }
 
-/// Adds up equal observations of several nodes. Returns the most frequent ones.
+/// Adds up the counts of equal observations from several nodes. Returns the most frequent observations.
 pub(super) fn add_up<T: Eq + Hash>(rows: Vec<(T, u64)>) -> Vec<(T, u64)> {
     let mut sums: HashMap<T, u64> = HashMap::new();
     for (row, count) in rows {
@@ -59,7 +59,7 @@ pub(super) fn add_up<T: Eq + Hash>(rows: Vec<(T, u64)>) -> Vec<(T, u64)> {
     sums
 }
 
-/// Composes a DMARC report (RFC 9990). `policy` is the domain's record.
+/// Composes a DMARC report (RFC 9990). `policy` is the domain's DMARC record.
 pub(super) fn dmarc(
     context: &ReportContext<'_>,
     policy: &Dmarc,

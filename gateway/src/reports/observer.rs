@@ -1,5 +1,5 @@
-//! Counts what this system observes about other domains, in memory, until it is stored: how it judged mail in their name, and
-//! whether it could connect to their mail hosts by TLS.
+//! Counts what this system observes about other domains: how it judged mail that claimed to come from them,
+//! and whether it could connect to their mail hosts by TLS. The counts stay in memory until they are stored.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -25,9 +25,9 @@ pub struct ObservedMessage {
     pub sender: String,
     /// The SPF result, as in `Authentication-Results`.
     pub spf: String,
-    /// Whether SPF confirms the author.
+    /// Whether SPF passed for a domain that is aligned with the domain in From.
     pub spf_aligned: bool,
-    /// Whether a DKIM signature confirms the author.
+    /// Whether a valid DKIM signature is aligned with the domain in From.
     pub dkim_aligned: bool,
     /// The signatures: domain, selector and result.
     pub signatures: Vec<(String, String, String)>,
@@ -37,22 +37,22 @@ pub struct ObservedMessage {
     pub is_overridden: bool,
 }
 
-/// Connections to a host with the same result (RFC 8460 §4). This type is stored, so a change of its fields
-/// needs a new record version.
+/// Connections to one host that all had the same result (RFC 8460 §4). This type is stored, so a change of
+/// its fields needs a new record version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ObservedConnection {
-    /// What required TLS.
+    /// The policy that required TLS.
     pub policy: AppliedTlsPolicy,
     /// The mail host.
     pub host: String,
-    /// The result type (RFC 8460 §4.3); `None`: the connection had TLS as required.
+    /// The result type of the failure (RFC 8460 §4.3); `None` if the connection had the required TLS.
     pub failure: Option<String>,
 }
 
-/// What required TLS. Stored: only append variants.
+/// The policy that required TLS. This type is stored, so new variants must be added at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AppliedTlsPolicy {
-    /// Nothing.
+    /// No policy required TLS.
     None,
     /// The domain's MTA-STS policy.
     MtaSts,
@@ -75,7 +75,7 @@ impl Record for Counted<ObservedConnection> {
     const VERSION: u8 = 1;
 }
 
-/// Counts observations. Cheap to clone; clones share the memory. The default counts nothing.
+/// Counts observations. Cheap to clone; clones share the memory. The `Default` observer counts nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Observer {
     pending: Option<Arc<Pending>>,
@@ -119,12 +119,12 @@ impl<T: Eq + Hash> Counts<T> {
 }
 
 impl Observer {
-    /// Creates an observer that counts, unlike the default one.
+    /// Creates an observer that counts. The `Default` observer does not.
     pub fn new() -> Self {
         Self { pending: Some(Arc::default()) }
     }
 
-    /// Counts a message. `domain` asks for reports in its DMARC record.
+    /// Counts a message from `domain`, which has asked for reports in its DMARC record.
     pub(crate) fn message(&self, domain: &str, observed: ObservedMessage) {
         if let Some(pending) = &self.pending {
             pending.messages.lock().add(domain, observed);

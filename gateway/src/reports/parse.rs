@@ -118,7 +118,7 @@ fn tls(text: &[u8]) -> Option<Report> {
     Some(Report::Tls(TlsReport { reporter, successes, failures }, parsed.report_id))
 }
 
-/// Returns the beginning of a text, on one line.
+/// Removes control characters from a text, and truncates it to `REPORT_TEXT_OCTETS`.
 fn short(text: &str) -> String {
     let mut short = String::new();
     for one in text.chars().filter(|one| !one.is_control()) {
@@ -157,8 +157,8 @@ mod tests {
         writer.finish().expect("in memory").into_inner()
     }
 
-    /// Returns a message with a text and this attachment. The attachment's media type is uninformative, as
-    /// with some real reporters.
+    /// Returns a message with a text and this attachment. The attachment's media type is generic, as in the
+    /// mail of some real reporters.
     fn message(file: &[u8]) -> Vec<u8> {
         let encoded = base64::engine::general_purpose::STANDARD.encode(file);
         let lines: Vec<&str> =

@@ -14,7 +14,7 @@ use crate::message::offload;
 /// Why a report was not stored.
 #[derive(Debug)]
 pub enum ReceiveError {
-    /// The message has no report that can be read.
+    /// The message contains no readable report.
     NoReport,
     /// Too many reports about this domain have arrived lately.
     TooMany,

@@ -1,4 +1,4 @@
-//! The stored form of reports: only what the tables show.
+//! The stored form of reports. It contains only the data that the tables for administrators show.
 
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use sterna_storage::kv::record::Record;
 /// A DMARC report: one row for each source and result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DmarcReport {
-    /// The organization that sent it.
+    /// The organization that sent the report.
     pub reporter: String,
     /// The rows. If the report has too many, only those with the most messages are kept.
     pub rows: Vec<DmarcRow>,
@@ -25,29 +25,29 @@ pub struct DmarcRow {
     pub dkim: bool,
     /// Whether SPF passed for an aligned domain.
     pub spf: bool,
-    /// What the reporter did.
+    /// What the reporter did with the messages.
     pub disposition: Disposition,
 }
 
-/// What a receiver did with a message. Stored: only append variants.
+/// What a receiver did with a message. This type is stored, so new variants must be added at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Disposition {
-    /// It was delivered.
+    /// The message was delivered.
     Delivered,
-    /// It was delivered as junk.
+    /// The message was delivered as junk.
     Quarantined,
-    /// It was refused.
+    /// The message was refused.
     Rejected,
 }
 
 /// A TLS report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsReport {
-    /// The organization that sent it.
+    /// The organization that sent the report.
     pub reporter: String,
-    /// Successful connections.
+    /// Number of successful connections.
     pub successes: u64,
-    /// Failed ones, by reason and host.
+    /// Failed connections, grouped by reason and host.
     pub failures: Vec<TlsFailure>,
 }
 

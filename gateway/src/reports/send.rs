@@ -31,7 +31,7 @@ pub struct ReportSender {
     pub observer: Observer,
     /// The metadata store, which all nodes share.
     pub database: Database,
-    /// Finds the addresses that want reports.
+    /// Looks up the addresses to which a domain wants its reports sent.
     pub resolver: Resolver,
     /// Provides the domain that sends the reports.
     pub directory: Directory,
@@ -51,7 +51,8 @@ enum SendError {
 }
 
 impl ReportSender {
-    /// Works until the shutdown starts, and then stores what is left.
+    /// Stores observations and sends reports until the shutdown starts. Then stores the remaining
+    /// observations.
     pub async fn run(self, drain: Drain) {
         loop {
             let is_last = tokio::select! {
@@ -112,7 +113,8 @@ impl ReportSender {
         Ok(())
     }
 
-    /// Returns the domain that sends the reports. They must be signed (RFC 9990 §3.5.2, RFC 8460 §3).
+    /// Returns the domain that sends the reports, which is the default domain. Returns `None` if that domain
+    /// has no DKIM key, because reports must be signed (RFC 9990 §3.5.2, RFC 8460 §3).
     async fn author(&self) -> Result<Option<Arc<Domain>>> {
         let domain = match self.directory.settings().await?.default_domain {
             Some(id) => self.directory.domain_by_id(id).await?,
@@ -173,7 +175,7 @@ impl ReportSender {
         Counted<T>: Record,
     {
         let records = self.observations().take(kind, due).await?;
-        // A record of a newer release is left out.
+        // A record that a newer release has written cannot be decoded, and is left out.
         let decoded = records.into_iter().filter_map(|record| Counted::<T>::decode(&record).ok());
         Ok(decoded.flat_map(|counted| counted.rows).collect())
     }

@@ -20,17 +20,17 @@ pub struct DmarcSource {
     pub source: IpAddr,
     /// Number of messages.
     pub messages: u64,
-    /// Those that passed DMARC.
+    /// Number of messages that passed DMARC.
     pub passed: u64,
-    /// Those with an aligned DKIM signature that passed.
+    /// Number of messages with an aligned DKIM signature that passed.
     pub dkim: u64,
-    /// Those with an aligned domain for which SPF passed.
+    /// Number of messages for which SPF passed for an aligned domain.
     pub spf: u64,
-    /// Those that were delivered as junk.
+    /// Number of messages that were delivered as junk.
     pub quarantined: u64,
-    /// Those that were refused.
+    /// Number of messages that were refused.
     pub rejected: u64,
-    /// The organizations that reported them.
+    /// The organizations that reported the messages.
     pub reporters: BTreeSet<String>,
 }
 
@@ -41,7 +41,7 @@ impl DmarcSource {
     }
 }
 
-/// Connections from other systems to one mail host that had the same result.
+/// Connections that other systems made to one mail host, all with the same result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsResult {
     /// `success`, or a result type of RFC 8460 §4.3.
@@ -50,12 +50,12 @@ pub struct TlsResult {
     pub host: String,
     /// Number of connections.
     pub sessions: u64,
-    /// The organizations that reported them.
+    /// The organizations that reported the connections.
     pub reporters: BTreeSet<String>,
 }
 
-/// Returns the sources in the reports of the last days, those with most messages first. `selects` chooses the
-/// domains to include.
+/// Returns the source addresses in the DMARC reports of recent days, sorted by number of messages, highest
+/// first. `selects` chooses the domains to include.
 pub async fn dmarc_sources(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,

@@ -1,4 +1,4 @@
-//! Runs the scripts that filter one recipient's mail, and looks up what they ask for.
+//! Runs the scripts that filter one recipient's mail, and looks up the data that the scripts ask for.
 
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ impl ActiveScripts {
 pub(super) struct ScriptChain {
     scripts: Vec<std::result::Result<Script, ScriptError>>,
     answers: Answers,
-    /// Number of questions that each script has asked.
+    /// Number of lookups (`Question`) that each script has requested.
     questions: Vec<usize>,
 }
 
@@ -69,7 +69,7 @@ impl ScriptChain {
     }
 }
 
-/// The stores that answer questions.
+/// The stores in which the scripts' questions are looked up.
 pub(super) struct Lookups<'a> {
     pub(super) directory: &'a Directory,
     pub(super) database: &'a Database,
@@ -77,7 +77,7 @@ pub(super) struct Lookups<'a> {
 }
 
 impl Lookups<'_> {
-    /// Runs the scripts. Errors are those of the stores.
+    /// Runs the scripts. Returns an error only if a store fails.
     pub(super) async fn run(&self, chain: &mut ScriptChain, facts: &Facts<'_>) -> Result<ChainOutcome> {
         loop {
             let PendingQuestion { question, script } = match run(&chain.scripts, facts, &chain.answers) {
@@ -154,7 +154,7 @@ impl Lookups<'_> {
         let known = idempotency::load_result::<()>(&mut self.database.begin(), operation).await;
         match known {
             Ok(known) => Ok(known.is_some()),
-            // A failed lookup is no reason to refuse mail: at worst a duplicate is filed.
+            // A failed lookup is no reason to refuse mail, because at worst a duplicate is delivered.
             Err(Error::Unavailable(reason)) => {
                 tracing::warn!(%reason, "cannot look up duplicates for a mail filter script");
                 Ok(false)
@@ -164,7 +164,8 @@ impl Lookups<'_> {
     }
 }
 
-/// Returns the id under which a message is remembered. The label is part of stored ids: do not rename it.
+/// Returns the id under which a message is remembered for `duplicate` tests. The string literal in this
+/// function is part of stored ids, so it must not change.
 pub(super) fn duplicate(account: AccountId, key: &DuplicateKey) -> OperationId {
     let account = account.0.to_be_bytes();
     OperationId::derived(&[b"sieve duplicate", &account, key.handle.as_bytes(), key.id.as_bytes()])

@@ -12,7 +12,7 @@ pub(super) struct AutomaticMessage<'a> {
     pub(super) subject: &'a str,
     /// Value of Auto-Submitted (RFC 3834 §5, RFC 5436 §2.7.1).
     pub(super) kind: &'a str,
-    /// Message-ID and References of the original.
+    /// The Message-ID and References fields of the message that is being answered.
     pub(super) in_reply_to: Option<(&'a str, Option<&'a str>)>,
     /// Whether `text` begins with a MIME header.
     pub(super) is_mime: bool,
@@ -60,7 +60,7 @@ impl AutomaticMessage<'_> {
     }
 }
 
-/// Returns the text on one line, so that it cannot end its header field; at most 900 octets.
+/// Returns the text as a single line of at most 900 octets, so that it cannot break out of its header field.
 fn one_line(text: &str) -> String {
     let mut line =
         text.split(char::is_control).map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned();

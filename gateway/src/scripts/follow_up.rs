@@ -1,4 +1,4 @@
-//! What is left to do after a message was accepted.
+//! Follow-ups: tasks that result from a script and are carried out after the message was accepted.
 
 use std::sync::Arc;
 
@@ -29,11 +29,11 @@ pub struct FollowUp {
 
 #[derive(Debug)]
 pub(super) enum Task {
-    /// Remembers a message for later `duplicate` tests, for some seconds.
+    /// Remembers a message for later `duplicate` tests, for the given number of seconds.
     Remember(DuplicateKey, u64),
     Reply(Reply, Original),
     Notify(Notification, Original),
-    /// Tells the owner that the script has failed.
+    /// Notifies the script's owner that the script has failed.
     ReportFailure {
         script: String,
         text: String,

@@ -1,9 +1,11 @@
-//! Runs the recipients' Sieve scripts on a message before it is accepted, and carries out what they want.
+//! Runs the recipients' Sieve scripts on a message before it is accepted, and carries out the scripts'
+//! actions.
 //!
-//! Reading order: [`MailFilter`] (runs the scripts of all local recipients and changes the envelope), the
-//! scripts for one recipient and what they look up, follow-ups after the message is accepted (automatic replies,
-//! notifications, notices of failed scripts), the messages that they send, notices of full mailboxes, and return paths of
-//! forwarded mail.
+//! Reading order: [`MailFilter`] (runs the scripts of all local recipients and changes the envelope), `chain`
+//! (the scripts for one recipient, and their lookups), `follow_up` (tasks after the message is accepted:
+//! automatic replies, notifications, notices of failed scripts), `own_mail` and `compose` (the messages that
+//! these tasks send), `quota_notice` (notices of full mailboxes), and `return_path` (return paths of
+//! forwarded mail).
 
 mod chain;
 mod compose;

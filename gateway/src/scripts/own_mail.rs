@@ -17,7 +17,8 @@ use crate::sieve::{Notification, Reply};
 use crate::smtp::codec::SmtpAddress;
 
 pub(super) const DAY_SECONDS: u64 = 24 * 60 * 60;
-/// A sender gets the same automatic reply once in this time, unless the script sets another one.
+/// A sender gets the same automatic reply at most once in this period, unless the script sets a different
+/// period.
 const REPLY_SECONDS: u64 = 7 * DAY_SECONDS;
 
 impl MailFilter {
@@ -56,7 +57,7 @@ impl MailFilter {
         }
     }
 
-    /// Remembers an operation for some seconds, on all nodes. Returns whether it was unknown before.
+    /// Remembers an operation for `seconds`, on all nodes. Returns whether the operation is new.
     pub(super) async fn remember(&self, operation: OperationId, seconds: u64) -> Result<bool> {
         let stored = self.deliverer.database().run(async |tx| {
             let is_new = idempotency::load_result::<()>(tx, operation).await?.is_none();
@@ -87,7 +88,7 @@ impl MailFilter {
             return Ok(());
         }
         let (id, to) = (account.id.0.to_be_bytes(), sender.to_string().to_lowercase());
-        // The label is part of stored ids: do not rename it.
+        // The string literal is part of stored ids, so it must not change.
         let operation = OperationId::derived(&[b"sieve vacation", &id, reply.key.as_bytes(), to.as_bytes()]);
         let seconds = reply.seconds.unwrap_or(REPLY_SECONDS).clamp(60, 90 * DAY_SECONDS);
         if !self.remember(operation, seconds).await? {
@@ -113,7 +114,8 @@ impl MailFilter {
         self.send(received, message.author, sender, message.compose()).await
     }
 
-    /// Returns whether the message names the account: by one of its addresses, or by one of `:addresses`.
+    /// Returns whether the message's header lists the account as a recipient, either by one of the account's
+    /// addresses or by an address in `:addresses`.
     async fn is_addressed(&self, received: &Received, reply: &Reply, original: &Original) -> Result<bool> {
         let further = reply.addresses.iter().flat_map(|one| address::parse(one.as_bytes()));
         let mut known: Vec<String> =
@@ -131,7 +133,7 @@ impl MailFilter {
         Ok(false)
     }
 
-    /// Returns the address in `from` if the account may use it, else the account's own.
+    /// Returns the address in `from` if the account may use it, or else the account's own address.
     async fn author(&self, received: &Received, from: Option<&str>) -> Result<Address> {
         let wanted = from.and_then(|from| address::parse(from.as_bytes()).first()?.to_address());
         if let Some(wanted) = wanted
@@ -142,8 +144,8 @@ impl MailFilter {
         Ok(received.account.address.clone())
     }
 
-    /// Sends a notification, unless a program sent the message. This keeps notifications from causing further
-    /// notifications.
+    /// Sends a notification, unless a program sent the incoming message. This keeps notifications from
+    /// causing further notifications.
     async fn notify(&self, received: &Received, wanted: &Notification, original: &Original) -> Result<()> {
         let address = wanted.method.get(7..).unwrap_or_default().split('?').next().unwrap_or_default();
         let Ok(to) = address.replace("%40", "@").parse::<SmtpAddress>() else { return Ok(()) };
@@ -176,7 +178,7 @@ impl MailFilter {
     async fn report_failure(&self, received: &Received, name: &str, text: &str, error: &str) -> Result<()> {
         let account = &received.account;
         let id = account.id.0.to_be_bytes();
-        // The label is part of stored ids: do not rename it.
+        // The string literal is part of stored ids, so it must not change.
         let operation = OperationId::derived(&[b"sieve failure", &id, text.as_bytes(), error.as_bytes()]);
         if !self.remember(operation, DAY_SECONDS).await? {
             return Ok(());

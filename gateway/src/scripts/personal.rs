@@ -6,7 +6,8 @@ use sterna_storage::types::Address;
 use crate::limits::REPLY_ADDRESSES;
 use crate::message::{address, encoded_word, header};
 
-/// Local parts of programs. Those that end in a hyphen are prefixes, those that begin with one are suffixes.
+/// Local parts that identify automatic senders. An entry that ends in a hyphen is a prefix, and an entry that
+/// begins with a hyphen is a suffix.
 const PROGRAMS: [&str; 14] = [
     "mailer-daemon",
     "listserv",
@@ -24,7 +25,7 @@ const PROGRAMS: [&str; 14] = [
     "-bounces",
 ];
 
-/// What a reply needs of the original message.
+/// The parts of the incoming message that an automatic reply needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Original {
     pub(super) subject: Option<String>,
@@ -33,7 +34,7 @@ pub(super) struct Original {
     pub(super) references: Option<String>,
     /// The addresses in To, Cc, Bcc and their Resent- forms.
     pub(super) addressed_to: Vec<Address>,
-    /// Whether a program or a mailing list sent it.
+    /// Whether a program or a mailing list sent the message.
     pub(super) is_automatic: bool,
 }
 

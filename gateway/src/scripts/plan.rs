@@ -16,18 +16,19 @@ use crate::trace::steps::StepBuilder;
 /// The copy that a recipient gets without a script.
 const USUAL_COPY: FiledCopy = FiledCopy { mailbox: None, flags: Vec::new(), edits: 0 };
 
-/// What the scripts want done with one recipient's message.
+/// The actions that the scripts have chosen for one recipient's message.
 pub(super) struct Decision {
     pub(super) filing: Filing,
     pub(super) forwards: Vec<Recipient>,
     pub(super) rejection: Option<String>,
-    /// Steps for the trace, where the result of the checks has changed a redirect.
+    /// Steps for the message trace. They record that the checks have changed a redirect: junk was not
+    /// forwarded, or an extra copy was kept.
     pub(super) steps: Vec<StepBuilder>,
     /// Whether a redirect leads to another system.
     is_forwarded_elsewhere: bool,
 }
 
-/// A recipient of a message, and the stores that know its folders and other addresses.
+/// A recipient of a message, with the stores in which its folders and redirect targets are looked up.
 pub(super) struct Plan<'a> {
     pub(super) directory: &'a Directory,
     pub(super) mail: &'a MailStore,
@@ -79,7 +80,8 @@ impl Plan<'_> {
         Ok(Ok(decision))
     }
 
-    /// Returns the mailbox of a copy, created if necessary; `None` for the usual one.
+    /// Returns the mailbox for a copy, and creates the mailbox if necessary. `None` means the mailbox that
+    /// the message would go to without a script.
     async fn mailbox(
         &self,
         destination: &Destination,
@@ -98,7 +100,7 @@ impl Plan<'_> {
         };
         match self.mail.create_mailbox(self.account.id, &parsed, None).await {
             Ok(mailbox) => Ok(Ok(Some(mailbox.id))),
-            // Another message has just created it.
+            // The delivery of another message has just created the mailbox.
             Err(Error::Exists(_)) => Ok(Ok(Some(self.mail.mailbox(self.account.id, &parsed).await?.id))),
             Err(error @ (Error::TooLarge(_) | Error::Invalid(_))) => {
                 Ok(Err(format!("fileinto: cannot create the folder {name:?}: {error}")))
@@ -127,7 +129,7 @@ impl Plan<'_> {
             Some(address) => self.directory.may_send_as(self.account.id, &address).await?,
             None => false,
         };
-        // Junk is never forwarded, because other servers would take this server for its source.
+        // Junk is never forwarded, because other servers would regard this server as the source of the junk.
         let is_junk = self.arrival.envelope.is_junk(self.account.domain);
         if is_junk {
             let targets = std::iter::once(target.to_string());
@@ -165,7 +167,7 @@ fn change(edit: &HeaderEdit) -> HeaderChange {
     }
 }
 
-/// Adds a copy, unless there is one in that mailbox.
+/// Adds a copy, unless the filing already has a copy for the same mailbox.
 fn add_copy(filing: &mut Filing, copy: FiledCopy) {
     if !filing.copies.iter().any(|known| known.mailbox == copy.mailbox) {
         filing.copies.push(copy);

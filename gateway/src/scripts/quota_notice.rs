@@ -12,18 +12,19 @@ use super::mail_filter::MailFilter;
 use super::own_mail::DAY_SECONDS;
 use crate::smtp::codec::SmtpAddress;
 
-/// Percentage of the quota from which a user gets a warning, and days until the next one.
+/// Warning levels. Each has the percentage of the quota at which a user gets a warning, and the number of
+/// days before that warning is repeated.
 const LEVELS: [(u64, u64); 2] = [(95, 7), (80, 30)];
 
 impl MailFilter {
-    /// Sends the owner of a mailbox a warning if `used` octets reach 80 or 95 % of the quota. Each level is
-    /// sent at most once in the number of days that `LEVELS` gives, across all nodes.
+    /// Sends the owner of a mailbox a warning if `used` octets reach 80 or 95 % of the quota. The warning for
+    /// each level is sent at most once, across all nodes, in the number of days that `LEVELS` gives.
     pub async fn warn_of_quota(&self, account: &Arc<Account>, used: u64, quota: u64) -> Result<()> {
         let percent = used.saturating_mul(100) / quota.max(1);
         let Some((level, days)) = LEVELS.into_iter().find(|(level, _)| percent >= *level) else {
             return Ok(());
         };
-        // The label is part of stored ids: do not rename it.
+        // The string literal below is part of stored ids, so it must not change.
         let id = account.id.0.to_be_bytes();
         let operation = OperationId::derived(&[b"quota warning", &id, &level.to_be_bytes()]);
         if !self.remember(operation, days * DAY_SECONDS).await? {

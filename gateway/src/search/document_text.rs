@@ -1,5 +1,5 @@
-//! The text of a message's PDF files and office documents. This text is only in the index, because reading a
-//! document takes too long for a direct search.
+//! The text of a message's PDF files and office documents. This text can be found only through the search
+//! index, because converting a document takes too long for a search that reads the messages directly.
 
 use sterna_storage::Result;
 use tokio::time::Instant;
@@ -17,9 +17,9 @@ pub fn has_documents(summary: &[u8]) -> bool {
     Summary::decode(summary).is_ok_and(|summary| documents(&summary.structure).next().is_some())
 }
 
-/// Appends the text of the documents in its folded form, one per line. Stops when `out` has `most` octets. So
-/// the index may contain only a part of a document's text, whereas the text of the message's other parts is
-/// always complete.
+/// Appends the text of each document as one line, normalized for searching (`message::search::folding`).
+/// Stops when `out` has `most` octets. So the index may contain only a part of a document's text, whereas the
+/// text of the message's other parts is always complete.
 pub(super) async fn push_documents(
     message: MessageText<'_>,
     converter: &DocumentConverter,
@@ -34,7 +34,7 @@ pub(super) async fn push_documents(
         let Some(decoder) = Decoder::new(&part.encoding) else { continue };
         let added = u64::from(message.local_header_octets);
         let range = part.body.start + added..(part.body.end + added).min(message.reader.len());
-        // The encoded document is longer by a third, plus its line ends.
+        // Base64 makes a document a third longer, and line endings add more.
         if range.is_empty() || range.end - range.start > DOCUMENT_OCTETS * 3 / 2 {
             metrics::document_read(Conversion::Unreadable);
             continue;

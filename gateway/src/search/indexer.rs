@@ -1,6 +1,6 @@
-//! Writes the search index of mailboxes that have enough new messages. One node of a cluster does it at a
-//! time; two at once would only do the same work twice. Deliveries never wait for the indexer. It pauses
-//! after each batch for as long as the batch took.
+//! Writes the search index of mailboxes that have enough new messages. Only one node of a cluster indexes at
+//! a time. If two nodes did, they would merely duplicate the work. Deliveries never wait for the indexer. The
+//! indexer pauses after each batch for as long as the batch took.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Longest delay after an error.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// Parts of similar size that are merged into one.
+/// Number of index parts of similar size that are merged into one.
 const MERGED_PARTS: usize = 8;
 
 /// Writes the search index.
@@ -201,7 +201,8 @@ impl Indexer {
         let mut readers = std::pin::pin!(self.store.read_many(&records, INDEXER_BATCH_OCTETS));
         for record in batch {
             let Some(reader) = readers.next().await else { break };
-            // A message that cannot be read now is left out, and searched directly.
+            // A message that cannot be read now is left out of the index. Searches read such a message
+            // directly.
             let text = match reader {
                 Ok(reader) => self.text(record, &reader).await,
                 Err(error) => Err(error),
@@ -282,7 +283,8 @@ fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
     gaps
 }
 
-/// Returns neighbouring parts that should become one: several of similar size, if their sum is not too large.
+/// Returns adjacent index parts that should be merged: several parts of similar size that together do not
+/// cover too many messages.
 fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
     let size = |part: &IndexPart| match part.messages() {
         0..64 => 0,

@@ -1,5 +1,5 @@
-//! Reads the searchable text of a stored message, piece by piece. The direct search and the index both use
-//! only this code, so that they find the same messages.
+//! Reads the searchable text of a stored message, piece by piece. Both the indexer and searches without the
+//! index get their text from this code, so that they find the same messages.
 
 use futures::StreamExt as _;
 use sterna_storage::Result;
@@ -12,9 +12,9 @@ use crate::message::{Section, Summary};
 /// Which part of a message a text is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TextSection {
-    /// Header fields, and names of attachments: for TEXT only.
+    /// Header fields, and names of attachments. Only the search key TEXT matches them.
     Header,
-    /// Text parts, and headers of attached messages: for TEXT and BODY.
+    /// Text parts, and headers of attached messages. The search keys TEXT and BODY both match them.
     Body,
 }
 
@@ -23,15 +23,16 @@ pub enum TextSection {
 pub struct MessageText<'m> {
     /// The message's octets.
     pub reader: &'m MessageReader,
-    /// Its summary.
+    /// The message's summary.
     pub summary: &'m Summary<'m>,
     /// Length of the header fields that were added in front at delivery.
     pub local_header_octets: u32,
 }
 
 impl MessageText<'_> {
-    /// Passes the text to `each` in its folded form, the header first, until `each` returns `false`. Line
-    /// breaks separate fields and parts; no match goes across them.
+    /// Passes the text to `each`, starting with the header, until `each` returns `false`. The text is
+    /// normalized for searching (`message::search::folding`). Line breaks separate fields and parts, so a
+    /// match cannot span two fields or parts.
     pub async fn read(
         &self,
         with_header: bool,
@@ -93,7 +94,8 @@ impl MessageText<'_> {
     }
 }
 
-/// Yields to other tasks after this many octets were decoded: a long text takes milliseconds.
+/// Yields to other tasks if `octets`, the amount just decoded, is large. Decoding a long text takes
+/// milliseconds.
 async fn pause_after(octets: usize) {
     match octets {
         0..limits::SEARCH_PIECE_OCTETS => tokio::task::consume_budget().await,

@@ -17,7 +17,8 @@ impl BodyView {
         Self { parts: parts.texts(SIEVE_BODY_OCTETS) }
     }
 
-    /// Returns the texts of all parts with one of the types: `text`, `text/html`, or empty for all.
+    /// Returns the texts of all parts that match one of `types`. A type has the form `text` or `text/html`;
+    /// an empty type matches all parts.
     pub(super) fn of_types(&self, types: &[String]) -> Vec<&str> {
         let is_wanted = |(media_type, _): &&(String, String)| {
             types.iter().any(|wanted| {
@@ -29,7 +30,7 @@ impl BodyView {
     }
 }
 
-/// Returns the body as it was sent, at most [`SIEVE_BODY_OCTETS`].
+/// Returns the undecoded body, truncated to [`SIEVE_BODY_OCTETS`].
 pub(super) fn raw(message: &[u8]) -> String {
     let body = &message[header::length(message)..];
     String::from_utf8_lossy(&body[..body.len().min(SIEVE_BODY_OCTETS)]).into_owned()

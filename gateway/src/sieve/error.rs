@@ -5,7 +5,7 @@ use std::fmt;
 /// Why a script is invalid or has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScriptError {
-    /// Line of the script, from 1.
+    /// Line number in the script, starting at 1.
     pub line: u32,
     /// Reason, for the script's author.
     pub reason: String,

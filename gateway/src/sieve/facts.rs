@@ -19,17 +19,18 @@ pub struct Facts<'a> {
     pub sender: &'a str,
     /// The address in RCPT.
     pub recipient: &'a str,
-    /// Wall clock.
+    /// The current time, by the wall clock.
     pub now: Timestamp,
     /// The account's folders.
     pub folders: &'a [Folder],
-    /// Probability that the message is spam, in percent; `None` if it was not examined.
+    /// Probability that the message is spam, in percent; `None` if the message was not examined.
     pub spam_percent: Option<u8>,
-    /// 1 (clean) to 5 (certainly malware), as `virustest` counts; `None` if it was not examined.
+    /// The score for `virustest`, from 1 (clean) to 5 (certainly malware); `None` if the message was not
+    /// examined.
     pub virus_score: Option<u8>,
     /// This server's host name.
     pub host: &'a str,
-    /// The client's address; empty for mail of this server.
+    /// The client's address; empty for mail that this server has generated.
     pub remote_ip: &'a str,
 }
 
@@ -50,9 +51,9 @@ pub struct Folder {
 pub enum Question {
     /// The text of an included script.
     Script {
-        /// Whether it is shared by all accounts.
+        /// Whether the script is shared by all accounts.
         is_global: bool,
-        /// Its name.
+        /// The script's name.
         name: String,
     },
     /// Whether a message with this id was seen before (RFC 7352).
@@ -64,9 +65,9 @@ pub enum Question {
 /// Identifies a message for `duplicate`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct DuplicateKey {
-    /// Separates independent tests.
+    /// The `:handle` of the test. Tests with different handles track duplicates independently.
     pub handle: String,
-    /// What the script compares, such as the Message-ID.
+    /// The value that the script compares, such as the Message-ID.
     pub id: String,
 }
 
@@ -75,7 +76,8 @@ pub struct DuplicateKey {
 pub struct ListQuery {
     /// The list.
     pub list: AddressList,
-    /// Addresses, also with display names, or any other text. At most [`SIEVE_LIST_VALUES`].
+    /// The values: addresses with or without display names, or any other text. There are at most
+    /// [`SIEVE_LIST_VALUES`].
     ///
     /// [`SIEVE_LIST_VALUES`]: crate::limits::SIEVE_LIST_VALUES
     pub values: Vec<String>,
@@ -84,10 +86,10 @@ pub struct ListQuery {
 /// Answers to questions.
 #[derive(Debug, Clone, Default)]
 pub struct Answers {
-    /// Included scripts; `None` if there is none with that name.
+    /// The included scripts. The value is `None` if no script has that name.
     pub scripts: HashMap<(bool, String), Option<Arc<Script>>>,
     /// Whether a message was seen before.
     pub duplicates: HashMap<DuplicateKey, bool>,
-    /// The first value that is in the list.
+    /// For each query, the first value that is in the address list.
     pub listed: HashMap<ListQuery, Option<String>>,
 }

@@ -1,10 +1,11 @@
-//! Finds the folder that a script means. Scripts from other servers write `INBOX.Work` or UTF-7.
+//! Finds the folder that a script refers to. Scripts from other servers may use names such as `INBOX.Work`,
+//! or modified UTF-7.
 
 use super::facts::Folder;
 use crate::message::charset;
 
-/// Returns the existing folder with this name. If there is none, tries the other separator, modified UTF-7
-/// (RFC 3501 §5.1.3), and the name without `INBOX` in front.
+/// Returns the existing folder with this name. If there is none, tries the name decoded from modified UTF-7
+/// (RFC 3501 §5.1.3), with `.` as the separator, and without the prefix `INBOX`.
 pub(super) fn find<'f>(folders: &'f [Folder], wanted: &str) -> Option<&'f Folder> {
     let decoded = decode_utf7(wanted);
     let mut names = vec![wanted.to_owned(), decoded.clone(), decoded.replace('.', "/")];
@@ -19,7 +20,7 @@ pub(super) fn find<'f>(folders: &'f [Folder], wanted: &str) -> Option<&'f Folder
         .find_map(|name| folders.iter().find(|folder| folder.name == name))
 }
 
-/// Returns the name under which a folder that does not exist is created.
+/// Returns the name to use when the script's folder does not exist and has to be created.
 pub(super) fn new_name(wanted: &str) -> String {
     let decoded = decode_utf7(wanted);
     let is_dotted =

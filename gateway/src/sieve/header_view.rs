@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::outcome::HeaderEdit;
 use crate::message::{encoded_word, header};
 
-/// A field, or text between fields that is not a field.
+/// A header field, or a malformed piece of text between two fields.
 #[derive(Debug, Clone)]
 struct Entry<'m> {
     /// Empty for text that is not a field.
@@ -25,7 +25,7 @@ pub(super) struct HeaderView<'m> {
 pub(super) struct FieldView<'v> {
     pub(super) position: usize,
     pub(super) name: &'v [u8],
-    /// Still folded and encoded.
+    /// The field's value, still folded and encoded.
     pub(super) value: &'v [u8],
 }
 
@@ -37,7 +37,7 @@ impl FieldView<'_> {
 }
 
 impl<'m> HeaderView<'m> {
-    /// Reads header sections that follow each other; only the last one has an empty line.
+    /// Reads consecutive header sections as one header. Only the last section ends in an empty line.
     pub(super) fn new(sections: [&'m [u8]; 2]) -> Self {
         let text = |raw: &'m [u8]| Entry { name: b"".into(), value: b"".into(), raw: raw.into() };
         let mut entries = Vec::new();
@@ -88,7 +88,7 @@ impl<'m> HeaderView<'m> {
     }
 }
 
-/// Returns the message with `added_header` in front, and a changed header.
+/// Returns the message with `added_header` in front, after applying `edits` to the combined header.
 pub fn apply_edits(added_header: &[u8], message: &[u8], edits: &[HeaderEdit]) -> Vec<u8> {
     let (section, body) = message.split_at(header::length(message));
     let mut view = HeaderView::new([added_header, section]);

@@ -1,4 +1,5 @@
-//! Splits a script into tokens (RFC 5228 §8.1). Lines may end in LF or CRLF: several editors mix them.
+//! Splits a script into tokens (RFC 5228 §8.1). Lines may end in LF or CRLF, because several script editors
+//! mix the two.
 
 use super::error::ScriptError;
 
@@ -11,9 +12,9 @@ pub(super) struct Token {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum TokenKind {
-    /// In lower case.
+    /// An identifier, in lower case.
     Identifier(String),
-    /// In lower case, without the colon.
+    /// A tag, in lower case and without the colon.
     Tag(String),
     Number(u64),
     Text(String),
@@ -71,7 +72,7 @@ impl<'s> Lexer<'s> {
         ScriptError::new(self.line, reason)
     }
 
-    /// Consumes octets, and counts the lines that end in them.
+    /// Consumes `octets` octets, and advances the line number for each line ending among them.
     fn advance(&mut self, octets: usize) -> &'s str {
         let (consumed, rest) = self.rest.split_at(octets);
         self.line += consumed.bytes().filter(|octet| *octet == b'\n').count() as u32;
@@ -142,7 +143,8 @@ impl<'s> Lexer<'s> {
         Err(self.error("string without closing quote"))
     }
 
-    /// Reads `text:` up to the line with a single dot. Each line ends in CRLF in the result.
+    /// Reads a multi-line string, from `text:` up to the line with a single dot. In the result, each line
+    /// ends in CRLF.
     fn multi_line(&mut self) -> Result<String, ScriptError> {
         let begin = self.line;
         self.advance(1);

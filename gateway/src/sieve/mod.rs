@@ -1,12 +1,12 @@
-//! Sieve (RFC 5228): users' rules for incoming mail. Pure: a [`Script`] gets [`Facts`] and returns an
-//! [`Outcome`]; the caller looks things up and carries the actions out.
+//! Sieve (RFC 5228): users' rules for incoming mail. This module does no I/O. A [`Script`] gets [`Facts`] and
+//! returns an [`Outcome`]; the caller looks things up and carries the actions out.
 //!
 //! `lexer`, `syntax` and `compiler` turn text into a checked `program`; `interpreter` runs it.
 
 mod address_list;
 mod error;
 
-// From text to a program.
+// These modules compile the text of a script to a program.
 mod arguments;
 mod compiler;
 mod lexer;
@@ -16,7 +16,7 @@ mod script;
 mod syntax;
 mod template;
 
-// What a script sees.
+// These modules provide the data that a script can read.
 mod body_view;
 mod date_part;
 mod facts;
@@ -24,7 +24,7 @@ mod folders;
 mod header_view;
 mod part_view;
 
-// Running it.
+// These modules run a program.
 mod interpreter;
 mod outcome;
 

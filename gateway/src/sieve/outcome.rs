@@ -1,13 +1,13 @@
-//! What a script wants done with a message.
+//! The actions that a script has chosen for a message.
 
 use super::facts::DuplicateKey;
 
 /// Result of a script. Without any [`Action::File`], the message is not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// In the order in which the script asked for them.
+    /// The actions, in the order in which the script requested them.
     pub actions: Vec<Action>,
-    /// Changes of the header. Each action records how many of them were made before it.
+    /// Changes to the header. Each action records how many of these changes preceded it.
     pub edits: Vec<HeaderEdit>,
     /// Messages to remember for later `duplicate` tests, and for how many seconds.
     pub remember: Vec<(DuplicateKey, u64)>,
@@ -27,10 +27,10 @@ pub enum Action {
     },
     /// Refuses the message.
     Reject {
-        /// Reason for the sender.
+        /// The reason that is sent to the sender.
         reason: String,
     },
-    /// Answers the sender, unless it got the same answer lately (RFC 5230).
+    /// Sends an automatic reply, unless the sender has recently received the same reply (RFC 5230).
     Reply(Reply),
     /// Sends a notification by mail (RFC 5436).
     Notify(Notification),
@@ -50,7 +50,7 @@ pub struct Filing {
 /// Where a copy is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Destination {
-    /// Where the message would be without a script: INBOX, or Junk for spam.
+    /// The mailbox that the message would go to without a script: INBOX, or Junk for spam.
     Keep,
     /// An existing folder.
     Folder(String),
@@ -61,13 +61,13 @@ pub enum Destination {
 /// An automatic reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
-    /// Equal for replies that count as the same.
+    /// Identifies the reply. Replies with the same key count as the same reply.
     pub key: String,
     /// Seconds for which a sender gets no second reply with this key; `None` for the default.
     pub seconds: Option<u64>,
     /// Subject, if the script sets one.
     pub subject: Option<String>,
-    /// Author, if the script sets one.
+    /// The From address, if the script sets one.
     pub from: Option<String>,
     /// Further addresses of the account's owner.
     pub addresses: Vec<String>,
@@ -82,13 +82,13 @@ pub struct Reply {
 pub struct Notification {
     /// A `mailto:` URI.
     pub method: String,
-    /// Author, if the script sets one.
+    /// The From address, if the script sets one.
     pub from: Option<String>,
-    /// Its text, if the script sets one.
+    /// The text of the notification, if the script sets one.
     pub message: Option<String>,
     /// 1 (high) to 3 (low).
     pub importance: u8,
-    /// Its name in the script, if it has one.
+    /// The id that the script has given the notification, if any.
     pub id: Option<String>,
 }
 
@@ -101,14 +101,14 @@ pub enum HeaderEdit {
         last: bool,
         /// The field's name.
         name: String,
-        /// Its value, without line ends.
+        /// The field's value, without line endings.
         value: String,
     },
-    /// Deletes the field at this position among the fields that are left.
+    /// Deletes the field at this position. Positions refer to the header as the earlier changes have left it.
     Delete(usize),
 }
 
-/// Returns actions in a few words, for administrators.
+/// Returns a short description of the actions, for administrators.
 pub fn summary(actions: &[Action]) -> String {
     let action = |action: &Action| match action {
         Action::File(filing) => match &filing.destination {

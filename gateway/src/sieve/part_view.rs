@@ -8,7 +8,8 @@ use crate::message::{Summary, charset, encoded_word, header, parameter};
 
 use super::program::FieldElement;
 
-/// A message with its MIME structure. Parts are named by their position; the message itself is the first.
+/// A message with its MIME structure. Parts are identified by their position; the message itself is the first
+/// part.
 #[derive(Debug)]
 pub(super) struct PartView<'m> {
     message: &'m [u8],
@@ -38,7 +39,7 @@ impl<'m> PartView<'m> {
         decoded(part, self.message, octets)
     }
 
-    /// Returns media type and text of the parts without child parts, up to `octets` of text.
+    /// Returns the media type and the text of each leaf part. Stops after `octets` octets of text in total.
     pub(super) fn texts(&self, mut octets: usize) -> Vec<(String, String)> {
         let mut texts = Vec::new();
         for part in self.structure.parts() {

@@ -22,7 +22,7 @@ pub(super) enum Command {
     Return,
     /// Runs the block for each MIME part (RFC 5703 §3).
     ForEveryPart(Block),
-    /// Leaves this many loops around it, at least one.
+    /// Leaves this number of enclosing loops, at least one.
     Break(usize),
     Include(Include),
     /// Declares variables as shared between scripts.
@@ -44,7 +44,7 @@ pub(super) enum Command {
         modifiers: Vec<Modifier>,
         value: Template,
     },
-    /// Stores the text of the current MIME part, at most `characters` of it.
+    /// Stores the text of the current MIME part, truncated to `characters` characters.
     ExtractText {
         variable: Variable,
         modifiers: Vec<Modifier>,
@@ -94,7 +94,7 @@ pub(super) struct FileInto {
     pub(super) mailbox_id: Option<Template>,
 }
 
-/// A modifier of `set`, in order of application (RFC 5229 §4.1).
+/// A modifier of `set`. The variants are listed in the order in which they are applied (RFC 5229 §4.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Modifier {
     Lower,
@@ -132,7 +132,7 @@ pub(super) struct Notify {
     pub(super) message: Option<Template>,
     /// A `mailto:` URI.
     pub(super) method: Template,
-    /// Only in old scripts, for `denotify`.
+    /// The id by which `denotify` can cancel the notification. Only scripts in the old draft syntax set it.
     pub(super) id: Option<Template>,
     /// Whether the message may contain the placeholders of old scripts, such as `$subject$`.
     pub(super) has_marks: bool,
@@ -141,7 +141,7 @@ pub(super) struct Notify {
 /// Limits a test to one of several fields with the same name (RFC 5260 §6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Index {
-    /// From 1.
+    /// The number of the field, starting at 1.
     pub(super) number: usize,
     pub(super) from_last: bool,
 }
@@ -255,7 +255,7 @@ pub(super) enum Test {
         part: BodyPart,
         matching: Matching,
     },
-    /// `header` is `None` for `currentdate`.
+    /// A `date` or `currentdate` test. `header` is `None` for `currentdate`.
     Date {
         header: Option<Template>,
         index: Option<Index>,
@@ -264,9 +264,9 @@ pub(super) enum Test {
         matching: Matching,
     },
     MailboxExists(Vec<Template>),
-    /// Whether there are folders with all these MAILBOXIDs (RFC 9042 §6).
+    /// Tests whether a folder exists for each of these MAILBOXIDs (RFC 9042 §6).
     MailboxIdExists(Vec<Template>),
-    /// Whether all these names are lists for `:list` (RFC 6134 §2.7).
+    /// Tests whether each of these names is a valid address list for `:list` (RFC 6134 §2.7).
     ValidList(Vec<Template>),
     SpecialUseExists {
         mailbox: Option<Template>,

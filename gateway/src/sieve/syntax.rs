@@ -8,7 +8,7 @@ use crate::limits::SIEVE_NESTING;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Node {
     pub(super) line: u32,
-    /// In lower case.
+    /// The name of the command or test, in lower case.
     pub(super) name: String,
     pub(super) arguments: Vec<Argument>,
     pub(super) tests: Vec<Node>,
@@ -18,7 +18,7 @@ pub(super) struct Node {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Argument {
-    /// In lower case, without the colon.
+    /// A tag, in lower case and without the colon.
     Tag(String),
     Number(u64),
     /// A string, or a list of strings.
@@ -78,7 +78,7 @@ impl Parser {
         }
     }
 
-    /// Counts a level of blocks or tests; the recursion ends at the limit.
+    /// Enters a nested block or test. Fails at the nesting limit, which bounds the recursion.
     fn enter(&mut self, line: u32) -> Result<(), ScriptError> {
         self.depth += 1;
         match self.depth > SIEVE_NESTING {
@@ -143,7 +143,8 @@ impl Parser {
         }))
     }
 
-    /// Parses the list after its opening bracket. Some editors write an empty one.
+    /// Parses a string list after its opening bracket. An empty list is accepted, because some script editors
+    /// write one.
     fn string_list(&mut self) -> Result<Vec<String>, ScriptError> {
         let mut list = Vec::new();
         if self.accept(']') {

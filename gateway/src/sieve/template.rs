@@ -18,7 +18,7 @@ pub(super) enum Piece {
 /// The name of a variable. Names are in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Variable {
-    /// `${1}`: what a wildcard or group of the last match stands for.
+    /// `${1}`: the text that a wildcard or regex group matched in the last match.
     Match(usize),
     /// A variable of the script, or of all scripts if the script declares it `global`.
     Named(String),
@@ -52,7 +52,7 @@ impl Template {
         Self { source: source.into(), pieces: Vec::new() }
     }
 
-    /// Finds the references to variables. What looks like one but is invalid stays as it is.
+    /// Finds the references to variables. Text that looks like a reference but is invalid stays as it is.
     pub(super) fn parse(source: String) -> Self {
         let (mut pieces, mut literal, mut rest) = (Vec::new(), String::new(), source.as_str());
         while let Some(start) = rest.find("${") {
@@ -86,7 +86,7 @@ impl Template {
     }
 }
 
-/// Replaces `${hex:…}` and `${unicode:…}`. Fails for a number that is no Unicode character.
+/// Replaces `${hex:…}` and `${unicode:…}`. Fails for a number that is not a Unicode character.
 pub(super) fn decode_characters(source: &str) -> Result<String, String> {
     let (mut text, mut rest) = (Vec::with_capacity(source.len()), source);
     while let Some(start) = rest.find("${") {

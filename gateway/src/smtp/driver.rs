@@ -1,5 +1,5 @@
 //! Drives one SMTP or LMTP session: socket I/O, timeouts, calls to the policy, and memory for the message.
-//! Commands are handled by the session alone.
+//! The driver does not interpret commands; the session does.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,7 +29,8 @@ pub struct ServerContext {
     pub failed_handshakes: FailedHandshakes,
     /// Memory budget of the node, for messages being received.
     pub budget: MemoryBudget,
-    /// Graceful shutdown: once it starts, idle clients get 421 at once, others after their message.
+    /// Signal for graceful shutdown. Once the shutdown starts, idle clients get 421 at once, and other
+    /// clients get it after their current message.
     pub drain: Drain,
 }
 
@@ -61,7 +62,7 @@ pub async fn serve<P: Policy>(service: ServerContext, connection: Connection, po
     let mut dialogue = ServerConnection { service, connection, policy, peer, session, input, memory };
     while let Flow::On = dialogue.step().await {}
     let goodbye = dialogue.connection.stream.shutdown();
-    // The peer may already be gone: close within a timeout and ignore errors.
+    // The peer may already be gone, so closing has a timeout and errors are ignored.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, goodbye).await;
 }
 
@@ -76,7 +77,7 @@ fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
 }
 
 /// Returns the reservation for the next message. The memory share per client does not apply to LMTP, because
-/// an LMTP client delivers the mail of many original clients.
+/// one LMTP client relays the mail of many senders.
 fn message_memory(service: &ServerContext, client: IpAddr) -> Reservation {
     match service.config.role {
         Role::Lmtp => service.budget.empty_reservation(),
@@ -85,10 +86,10 @@ fn message_memory(service: &ServerContext, client: IpAddr) -> Reservation {
 }
 
 impl<P: Policy> ServerConnection<P> {
-    /// Runs one step of the session. Futures of the policy are boxed: each connection's task is as large as
-    /// its largest future, and most connections only wait for their client.
+    /// Runs one step of the session. Futures of the policy are boxed, because each connection's task is as
+    /// large as its largest future, and most connections only wait for their client.
     async fn step(&mut self) -> Flow {
-        // Pipelined input never blocks the task: yield to other tasks here.
+        // With pipelined input the task never has to wait, so it yields to other tasks here.
         tokio::task::consume_budget().await;
         let step = self.session.handle(&mut self.input, Instant::now());
         if let Some(refused) = self.session.take_refused() {
@@ -145,8 +146,8 @@ impl<P: Policy> ServerConnection<P> {
                     metrics::message_accepted(self.service.config.role);
                 }
                 self.session.message_answered(&replies);
-                // Send the reply before processing more input: a client that does not get it sends the
-                // message again.
+                // Send the reply before processing more input, because a client that does not get the reply
+                // sends the message again.
                 return self.flush().await;
             }
         }

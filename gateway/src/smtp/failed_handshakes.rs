@@ -11,7 +11,8 @@ use crate::net::ip_network::Network;
 #[derive(Debug, Clone)]
 pub struct FailedHandshakes {
     clients: moka::sync::Cache<IpAddr, ()>,
-    /// Networks in which many clients share an address: the failure of one says nothing about the others.
+    /// Networks in which many clients share an address. Failures are not recorded there, because one client's
+    /// failure says nothing about the other clients.
     shared_sources: Arc<[Network]>,
 }
 

@@ -18,12 +18,14 @@ pub struct Peer {
     pub tls: Option<NegotiatedTls>,
 }
 
-/// Decisions for one connection; one value per connection. Each `Err` is the reply that the client gets.
+/// Makes the decisions for one connection. Each connection has its own policy value. Each `Err` is the reply
+/// that the client gets.
 pub trait Policy: Send {
     /// Data that the policy keeps for each accepted recipient until the end of the message.
     type RecipientData: Send + Sync;
 
-    /// Returns the SASL mechanisms to offer on this connection; `None` for those of the session's settings.
+    /// Returns the SASL mechanisms to offer on this connection. With `None`, the mechanisms in the session's
+    /// settings are offered.
     fn mechanisms(&self, _stream: &Stream) -> Option<Mechanisms> {
         None
     }
@@ -50,14 +52,14 @@ pub trait Policy: Send {
         candidate: &RcptCommand,
     ) -> impl Future<Output = Result<Self::RecipientData, Reply>> + Send;
 
-    /// Returns the octets that the recipients of an accepted RCPT add to a queue entry. An alias can expand
-    /// to many recipients.
+    /// Returns the number of octets that an accepted RCPT adds to a queue entry. The number can be large,
+    /// because an alias can expand to many recipients.
     fn recipient_octets(&self, data: &Self::RecipientData) -> usize;
 
     /// Accepts or rejects a complete message. A positive reply transfers responsibility (RFC 5321 §6.1):
     /// before it is returned, the message must be durable (invariant I1, docs/architecture.md). `memory` is
-    /// the reservation for the message and must live as long as its octets. Returns one reply, or for LMTP
-    /// one per recipient, in order.
+    /// the reservation for the message and must live as long as the message's octets. Returns one reply, or
+    /// for LMTP one per recipient, in order.
     fn accept_message(
         &mut self,
         peer: &Peer,

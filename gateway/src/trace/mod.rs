@@ -1,7 +1,7 @@
 //! Records what happens to each message, so that administrators can look it up (`sterna trace`).
 //!
-//! Reading order: [`steps`] (what is recorded), [`Trace`] (collects steps in memory), the writer (stores them
-//! in batches), and the limit on refused mail.
+//! Reading order: [`steps`] (what is recorded), [`Trace`] (collects steps in memory), `writer` (stores them
+//! in batches), `refusal_limit` (limits how much refused mail is recorded).
 
 mod recorder;
 mod refusal_limit;

@@ -13,7 +13,7 @@ use super::refusal_limit::RefusalLimit;
 use crate::limits;
 use crate::log_rate_limit::LogRateLimit;
 
-/// Records steps of messages. Clones share the memory. The default records nothing.
+/// Records steps of messages. Clones share the memory. The `Default` value records nothing.
 #[derive(Clone, Default)]
 pub struct Trace {
     pub(super) inner: Option<Arc<Inner>>,
@@ -38,7 +38,7 @@ struct Pending {
 }
 
 impl Trace {
-    /// Creates a recorder without store; see [`Self::connect`].
+    /// Creates a recorder that has no store yet; see [`Self::connect`].
     pub fn new() -> Self {
         let inner = Inner {
             store: OnceLock::new(),

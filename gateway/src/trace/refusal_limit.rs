@@ -1,4 +1,4 @@
-//! Limits how much refused mail is recorded: floods must not displace the trace of other mail.
+//! Limits how much refused mail is recorded, so that a flood does not displace the trace of other mail.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) struct RefusalLimit {
     /// Number of refusals of each source, counted for [`limits::TRACE_REFUSALS_WINDOW`] from its first
     /// refusal.
     sources: Cache<IpAddr, Arc<AtomicU32>>,
-    /// Start of the current minute, and refusals recorded in it.
+    /// Start of the current minute, and the number of refusals recorded in that minute.
     total: Mutex<(Option<Instant>, u32)>,
 }
 

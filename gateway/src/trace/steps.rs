@@ -6,9 +6,10 @@ use sterna_storage::types::{MailboxKey, QueueId, Timestamp};
 use crate::limits::TRACE_DETAIL_OCTETS;
 use crate::smtp::codec::SmtpAddress;
 
-/// Detail with the id of an account, which is shown as its address.
+/// Name of the detail that contains an account id. The trace shows the account's address instead of the id.
 pub const ACCOUNT_ID: &str = "account_id";
-/// Detail with the id of a mailbox of that account, which is shown as its name.
+/// Name of the detail that contains a mailbox id of the account in `ACCOUNT_ID`. The trace shows the
+/// mailbox's name instead of the id.
 pub const MAILBOX_ID: &str = "mailbox_id";
 
 /// Creates a step that happens now.
@@ -26,7 +27,7 @@ pub fn step_at(name: &str, at: Timestamp) -> StepBuilder {
 pub struct StepBuilder(Step);
 
 impl StepBuilder {
-    /// Adds a detail; shortens a long one.
+    /// Adds a detail. A long value is shortened.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
         let mut value: String = value.into();
@@ -35,7 +36,7 @@ impl StepBuilder {
         self
     }
 
-    /// Adds a detail, if there is one.
+    /// Adds a detail if `value` is set.
     #[must_use]
     pub fn with_some(self, name: &str, value: Option<impl Into<String>>) -> Self {
         match value {
@@ -50,7 +51,7 @@ impl StepBuilder {
         self.with(ACCOUNT_ID, mailbox.account.0.to_string()).with(MAILBOX_ID, mailbox.mailbox.0.to_string())
     }
 
-    /// Changes the name.
+    /// Changes the step's name.
     #[must_use]
     pub fn renamed(mut self, name: &str) -> Self {
         self.0.name = name.to_owned();

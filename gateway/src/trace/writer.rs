@@ -24,7 +24,7 @@ impl Trace {
     }
 }
 
-/// Stores steps as they come, and the rest when `stop` is cancelled.
+/// Stores steps as they arrive. When `stop` is cancelled, stores the remaining steps.
 async fn store_until(inner: &Inner, stop: &CancellationToken) {
     while !stop.is_cancelled() {
         let waiting = async {

@@ -1,5 +1,5 @@
-//! Publishes the answers to the challenges of an order, either in the store, from which every node serves
-//! them, or in DNS.
+//! Publishes the answers to the challenges of an order. The answers go either into the store, from which
+//! every node serves them, or into DNS.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::host_records::reverse_name;
 /// The published answers of one order.
 pub(super) struct PublishedChallenges<'a> {
     store: &'a CertificateStore,
-    /// For `dns-01`.
+    /// Updates DNS records for the challenge `dns-01`.
     dns: Option<DnsUpdater>,
     wait: Duration,
     /// Names and values of the TXT records.

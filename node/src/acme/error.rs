@@ -16,7 +16,7 @@ pub(super) enum OrderError {
     Validation {
         /// The name.
         name: String,
-        /// What the authority found.
+        /// The problem that the authority has reported.
         problem: Problem,
     },
     /// The authority refused a request.
@@ -37,7 +37,7 @@ pub(super) enum OrderError {
     /// The authority cannot be reached, or its answer is not valid.
     #[error("{0:#}")]
     Connection(anyhow::Error),
-    /// The configuration names a file that is not valid, or the store does not answer.
+    /// A file that the configuration names is not valid, or the store does not answer.
     #[error("{0:#}")]
     Local(anyhow::Error),
 }
@@ -75,7 +75,7 @@ impl OrderError {
         problem.r#type.as_deref()?.strip_prefix(KNOWN_TYPES)
     }
 
-    /// Returns whether the authority does not know the stored account.
+    /// Returns whether the error means that the stored ACME account is unknown to the authority.
     pub(super) fn is_unknown_account(&self) -> bool {
         self.kind() == Some("accountDoesNotExist")
     }

@@ -34,7 +34,7 @@ impl RequestedPause {
 }
 
 impl AuthorityClient {
-    /// Creates a client that trusts the system's CAs, and those of the PEM file `authority`.
+    /// Creates a client that trusts the system's CAs, and the CAs in the PEM file `authority`.
     pub(super) fn new(authority: Option<&Path>, pause: RequestedPause) -> anyhow::Result<Self> {
         let mut extra = Vec::new();
         if let Some(path) = authority {

@@ -53,7 +53,7 @@ impl Orders<'_> {
         Ok(IssuedCertificate { names: names.to_vec(), chain, key, expires: validity.until })
     }
 
-    /// Returns the account at the authority. Creates it for the first order.
+    /// Returns the account at the authority. The first order creates the account.
     async fn account(&self) -> Result<Account, OrderError> {
         let AcmeSection { directory, authority, contact, .. } = self.settings;
         let client =
@@ -127,7 +127,7 @@ impl Orders<'_> {
     }
 }
 
-/// Asks which name the authority could not confirm, and why.
+/// Asks the authority which name it could not validate, and why.
 async fn failed_validation(order: &mut Order) -> Option<OrderError> {
     let mut authorizations = order.authorizations();
     while let Some(Ok(mut authorization)) = authorizations.next().await {

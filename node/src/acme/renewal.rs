@@ -23,10 +23,10 @@ use crate::limits::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
 #[derive(Clone)]
 pub(super) struct Renewal {
     pub(super) settings: Arc<AcmeSection>,
-    /// Names of each certificate.
+    /// The host names of each configured certificate.
     pub(super) wanted: Arc<Vec<Vec<String>>>,
     pub(super) store: CertificateStore,
-    /// Ends the delay after a failed order.
+    /// Notified to end the backoff after a failed order early.
     pub(super) retry: Arc<Notify>,
 }
 
@@ -86,7 +86,7 @@ impl Renewal {
         Ok(pause)
     }
 
-    /// Returns how long the order of a certificate has to wait; zero if it is due.
+    /// Returns the time until the certificate for these names should be ordered; zero if it is due now.
     async fn delay(&self, names: &[String], is_asked: bool) -> Result<Duration> {
         let id = CertificateId::of(names);
         let (stored, _) = self.store.certificates().await?;

@@ -46,7 +46,8 @@ pub(super) fn until_renewal(chain: Option<&str>, now: Timestamp) -> Duration {
     })
 }
 
-/// Returns the state after another failure at `now`. `pause` is what the authority asked for.
+/// Returns the state after another failure at `now`. `pause` is the delay that the authority has asked for,
+/// if any.
 pub(super) fn after_failure(
     before: Option<FailedOrder>,
     pause: Option<Duration>,

@@ -1,5 +1,5 @@
-//! What a node does for certificates from an authority: uses them, answers challenges, and renews them if it is
-//! this node's turn.
+//! The tasks of a node for ACME: it uses the stored certificates, answers challenges, and renews the
+//! certificates while it holds the lease.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ impl Acme {
         self.renewal.retry.notify_one();
     }
 
-    /// Returns whether a configured certificate was never issued.
+    /// Returns whether any configured certificate has never been issued.
     pub fn is_missing(&self) -> bool {
         self.stored.is_missing()
     }

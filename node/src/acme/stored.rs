@@ -27,14 +27,14 @@ pub(super) struct StoredCertificates {
 
 #[derive(Default)]
 pub(super) struct State {
-    /// Whether a configured certificate was never issued.
+    /// Whether any configured certificate has never been issued.
     is_missing: AtomicBool,
     /// Chains of the certificates in use.
     chains: Mutex<Vec<String>>,
 }
 
 impl StoredCertificates {
-    /// Returns whether a configured certificate was never issued.
+    /// Returns whether any configured certificate has never been issued.
     pub(super) fn is_missing(&self) -> bool {
         self.state.is_missing.load(Ordering::Relaxed)
     }

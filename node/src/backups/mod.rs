@@ -1,4 +1,5 @@
-//! Backups of the installation, on a schedule and by command. `migrate` restores a whole installation from one.
+//! Backups of the installation, made on a schedule or by command. The module `migrate` restores a whole
+//! installation from a backup.
 //!
 //! Reading order: `target` (where backups are), `service` (makes, lists and verifies them, and restores accounts),
 //! `schedule` (automatic backups, and their metrics).

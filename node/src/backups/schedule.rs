@@ -1,4 +1,4 @@
-//! Makes backups when they are due, and publishes when the last good one was made.
+//! Makes backups when they are due, and exports the time of the last successful backup as a metric.
 
 use std::time::Duration;
 
@@ -22,7 +22,8 @@ pub(crate) fn describe_metrics() {
     describe_gauge!("sterna_backup_enabled", "1 if a place for backups is configured");
 }
 
-/// Starts the schedule on this node. A backup that runs when `stop` is cancelled is continued later.
+/// Starts the schedule on this node. A backup that is in progress when `stop` is cancelled is continued
+/// later.
 pub(crate) fn spawn(backups: BackupService, tasks: &TaskTracker, stop: CancellationToken) {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default());

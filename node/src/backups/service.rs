@@ -26,7 +26,7 @@ struct Inner {
     cluster_key: Secret<[u8; 32]>,
     /// Number of this node in its cluster.
     node_id: Option<u64>,
-    /// Whether no other process uses the metadata.
+    /// Whether this process is the only one that uses the metadata.
     single_node: bool,
     target: OnceCell<BackupTarget>,
     running: Mutex<()>,
@@ -34,7 +34,8 @@ struct Inner {
 }
 
 impl BackupService {
-    /// `node_id`: number of this node in its cluster. `single_node`: no other process uses the metadata.
+    /// Creates the service. `node_id` is the number of this node in its cluster. `single_node` means that no
+    /// other process uses the metadata.
     pub(crate) fn new(
         config: &Config,
         stores: Stores,
@@ -80,7 +81,7 @@ impl BackupService {
     }
 
     /// Makes a backup. Fails with `Overloaded` if another backup is running. With `is_new_target`, an empty
-    /// target is accepted although it held earlier backups. If `is_due` is an interval and the last good
+    /// target is accepted even though earlier backups were made. If `is_due` is an interval and the last good
     /// backup is more recent than that, for example because another node has just made one, makes no backup
     /// and returns `None`.
     pub(crate) async fn run(

@@ -175,9 +175,8 @@ impl Client {
         }
     }
 
-    /// Checks that the server knows the admin token, before the token is sent to it. The check is repeated
-    /// for each request, because the server may have stopped since, and another local process may listen on
-    /// its port.
+    /// Checks that the server knows the admin token, before the token is sent. The check is repeated for each
+    /// request, because the server may have stopped since, and another local process may listen on its port.
     async fn verify_server(&self) -> anyhow::Result<()> {
         let nonce = format!("{:032x}", rand::random::<u128>());
         let request = Request::get(format!("{}/api/v1/proof/{nonce}", self.base)).body(Full::default())?;
@@ -247,7 +246,7 @@ fn read_token(file: &Path) -> anyhow::Result<Secret<String>> {
     })
 }
 
-/// Returns the parameters that have a value as a query string. Each parameter begins with `&`.
+/// Builds a query string from the parameters that have a value. Each parameter begins with `&`.
 pub(super) fn query_string<const N: usize>(parameters: [(&str, Option<String>); N]) -> String {
     let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
     given.map(|(name, value)| format!("&{name}={}", percent_encode(&value))).collect()

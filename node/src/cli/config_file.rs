@@ -35,7 +35,7 @@ impl GlobalOptions {
         // An unreadable folder is an error: the server must not silently start with the defaults.
         match usual.try_exists() {
             Ok(exists) => Ok(exists.then_some(usual)),
-            // With --server the command does not need the file.
+            // With `--server` the command does not need the file.
             Err(_) if self.server.is_some() => Ok(None),
             Err(error) => Err(error).with_context(|| format!("checking whether {DEFAULT_CONFIG} exists")),
         }
@@ -48,7 +48,7 @@ impl GlobalOptions {
     }
 }
 
-/// Returns whether the user may not read the file.
+/// Returns whether the user lacks permission to read the file.
 fn is_forbidden(file: &Path) -> bool {
     std::fs::File::open(file).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
 }

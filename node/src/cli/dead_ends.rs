@@ -15,7 +15,7 @@ const COLUMNS: &[Column] =
     &[("ADDRESS", |item| cell(item, "address")), ("LEADS TO", |item| cell(item, "missing_target"))];
 
 impl ApiCommands {
-    /// Warns of targets to which no mail can be delivered.
+    /// Warns of each target that is in a local domain but does not exist.
     pub(super) async fn warn_of_missing(
         &self,
         targets: &[impl Deref<Target = Address>],
@@ -28,7 +28,7 @@ impl ApiCommands {
         Ok(())
     }
 
-    /// Lists all addresses that lead to an address that does not exist. Fails if there are any.
+    /// Lists all addresses that forward to a local address that does not exist. Fails if there are any.
     pub(super) async fn check_directory(&self) -> anyhow::Result<()> {
         let (mut known, mut found) = (HashMap::new(), Vec::new());
         for domain in self.client.list_all("/domains").await? {
@@ -69,7 +69,7 @@ impl ApiCommands {
         Ok(())
     }
 
-    /// Returns whether the address is in a local domain but has no recipient.
+    /// Returns whether the address is in a local domain but does not exist there.
     async fn is_missing(&self, address: &str) -> anyhow::Result<bool> {
         let found = self.client.get(&format!("/resolve/{}", percent_encode(address))).await?;
         let is_empty = |field: &str| found[field].as_array().is_none_or(Vec::is_empty);

@@ -73,7 +73,7 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
         Command::Settings(command) => session.settings(command).await,
         Command::Resolve { address } => session.resolve(&address).await,
         Command::Check(_) => session.check_directory().await,
-        // These run without the admin API.
+        // These commands run without the admin API.
         Command::Serve | Command::Demo(_) | Command::Probe(_) | Command::Migrate(_) | Command::Restored => {
             Ok(())
         }

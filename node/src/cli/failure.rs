@@ -1,4 +1,4 @@
-//! Errors of the admin API, by what the caller can do.
+//! Errors of the admin API, classified by what the caller can do about them.
 
 /// The server is unavailable or overloaded, so the same request may succeed later.
 #[derive(Debug, thiserror::Error)]

@@ -14,17 +14,17 @@ use crate::config::Config;
 /// A certificate that expires within this time is reported.
 const EXPIRY_NOTICE_SECONDS: i64 = 14 * 24 * 60 * 60;
 
-/// What is wrong with files.
+/// Problems that were found in the files.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct FileFindings {
-    /// The server does not start with this file, or ignores it.
+    /// Problems with which the server would not start, or would ignore the file.
     pub(super) errors: Vec<String>,
     /// Findings that may be harmless on another machine or for the time being: missing files, and the names
     /// and dates of certificates.
     pub(super) warnings: Vec<String>,
 }
 
-/// Checks all files that the server would read at `now`.
+/// Checks all files that the server would read. Certificate dates are compared with `now`.
 pub(super) fn check(config: &Config, now: Timestamp) -> FileFindings {
     let mut findings = FileFindings::default();
     findings.check_certificates(config, now);

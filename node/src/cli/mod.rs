@@ -1,8 +1,8 @@
 //! The command line. `serve`, `demo`, `check`, `migrate`, `restored` and `cluster init`, `join` and `recover`
 //! run in this process; all other commands are clients of the admin API.
 //!
-//! Reading order: [`Cli`] (arguments), the API client, output (tables, JSON, progress), passwords (never
-//! arguments), and [`run()`], which dispatches to the commands.
+//! Reading order: [`Cli`] (arguments), `api_client`, `output` (tables, JSON, progress), `password` (reads
+//! passwords, which are never passed as arguments), and [`run()`], which dispatches to the commands.
 
 mod api_client;
 mod api_commands;

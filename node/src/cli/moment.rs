@@ -1,4 +1,5 @@
-//! Parses points in time as administrators type them: `2h` ago, or `2027-01-31T14:00` in UTC.
+//! Parses points in time as administrators type them: an age such as `2h`, or a UTC time such as
+//! `2027-01-31T14:00`.
 
 use std::str::FromStr;
 use std::time::Duration;

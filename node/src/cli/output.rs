@@ -11,7 +11,7 @@ use sterna_storage::types::calendar::{DateTime, Day};
 use super::byte_size::Octets;
 use super::failure::{Refusal, Temporary};
 
-/// Whether a JSON document was printed: there is at most one.
+/// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
 
 /// Prints an error with its causes to standard error. With `json`, also prints it to standard output in the
@@ -27,7 +27,7 @@ pub fn print_error(error: &anyhow::Error, json: bool) {
         let document = serde_json::json!({ "error": { "kind": kind, "message": message } });
         let _ = writeln!(io::stdout(), "{document:#}");
     }
-    // An error is ignored: there is no other place to report it.
+    // An error is ignored, because there is no other place to report it.
     let _ = writeln!(io::stderr(), "sterna: {message}");
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Output {
 pub(super) type Column = (&'static str, fn(&Value) -> String);
 
 impl Output {
-    /// Prints a line of text; nothing with `--json`.
+    /// Prints a line of text. Prints nothing with `--json`.
     pub(super) fn say(&self, text: impl AsRef<str>) -> io::Result<()> {
         if self.json { Ok(()) } else { writeln!(io::stdout(), "{}", text.as_ref()) }
     }
@@ -114,7 +114,8 @@ fn terminal_width() -> Option<usize> {
     (size.ws_col > 0).then_some(size.ws_col.into())
 }
 
-/// Narrows the widest columns until a table fits the terminal, but none below 12 characters.
+/// Narrows the widest columns until a table fits the terminal. No column is narrowed to less than 12
+/// characters.
 fn fit(terminal: Option<usize>, mut widths: Vec<usize>) -> Vec<usize> {
     const NARROWEST: usize = 12;
     let Some(terminal) = terminal else { return widths };

@@ -13,13 +13,13 @@ use zeroize::Zeroizing;
 
 use super::args::PasswordSource;
 
-/// A password. A generated one has to be printed.
+/// A password, and whether it was generated. A generated password has to be printed for the user.
 pub(super) struct PasswordInput {
     pub(super) password: Option<Secret<String>>,
     pub(super) was_made: bool,
 }
 
-/// Letters and digits without those that look alike.
+/// Letters and digits, except those that are easily confused with each other.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 
 /// Length of a generated password. 20 characters from an alphabet of 56 give 116 bits.
@@ -51,7 +51,7 @@ pub(super) fn obtain(source: &PasswordSource) -> anyhow::Result<PasswordInput> {
     Ok(given(first))
 }
 
-/// Asks a yes-or-no question on the terminal. Everything but `y` and `yes` is no.
+/// Asks a yes-or-no question on the terminal. Any answer other than `y` or `yes` counts as no.
 pub(super) fn confirm(question: &str) -> anyhow::Result<bool> {
     write!(io::stderr(), "{question}")?;
     let mut answer = String::new();

@@ -1,4 +1,4 @@
-//! Progress display for long commands: a progress bar on a terminal, otherwise a line at intervals.
+//! Progress display for long commands: a progress bar on a terminal, or else a line of text at intervals.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
@@ -25,7 +25,8 @@ impl Bar {
         Self { is_terminal, every, drawn: None, last: String::new() }
     }
 
-    /// Draws the line if the interval has passed. `part` is the completed amount and the total, if known.
+    /// Draws the line if the redraw interval has passed. `part` is the completed amount and the total, if
+    /// known.
     pub(super) fn draw(&mut self, what: &str, part: Option<(u64, u64)>, words: &str) -> io::Result<()> {
         self.last = line(what, part, words);
         if self.drawn.is_some_and(|drawn| drawn.elapsed() < self.every) {

@@ -1,5 +1,5 @@
 //! Decides which records of one name and type to add and delete, so that a zone contains the records that a
-//! domain needs. Only records that Sterna would have written itself are deleted.
+//! domain needs. A record is deleted only if it looks like one that Sterna has written.
 
 use sterna_gateway::dns::RecordKind;
 
@@ -41,7 +41,7 @@ pub(super) fn plan(kind: RecordKind, wanted: &[String], published: &[String]) ->
     plan
 }
 
-/// Returns the host to which an MX or SRV record leads.
+/// Returns the target host of an MX or SRV record.
 fn host(value: &str) -> &str {
     value.rsplit(' ').next().unwrap_or_default()
 }
@@ -73,7 +73,8 @@ fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
         (RecordKind::Text, "v=spf1") => {
             other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
         }
-        // The record has the selector of Sterna's key, so checking its form is enough.
+        // The record is at the selector of Sterna's DKIM key, so it is enough to check that it has the form
+        // that Sterna writes.
         (RecordKind::Text, "v=dkim1") => {
             ["v=DKIM1; k=rsa; p=", "v=DKIM1; k=ed25519; p="].iter().any(|form| other.starts_with(form))
         }

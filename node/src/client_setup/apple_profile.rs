@@ -6,7 +6,8 @@ use sterna_storage::types::{Address, DomainName};
 use super::mail_servers::MailServers;
 use super::xml::escape;
 
-/// Returns the profile for an address, a property list. It contains no password: the device asks for it.
+/// Returns the profile for an address, as a property list. The profile contains no password, because the
+/// device asks the user for it.
 pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     let MailServers { host_name, imaps_port, submissions_port, calendar_host } = servers;
     // A new profile with the same identifiers replaces the old one.

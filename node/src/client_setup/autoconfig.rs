@@ -1,10 +1,12 @@
-//! The answer to Thunderbird and programs that use the same format: Mozilla's `clientConfig` version 1.1.
+//! The settings document for Thunderbird and for other programs that use its format, Mozilla's `clientConfig`
+//! version 1.1.
 
 use sterna_storage::types::DomainName;
 
 use super::mail_servers::MailServers;
 
-/// Returns the document for the addresses of a domain. The mail program replaces `%EMAILADDRESS%`.
+/// Returns the document for the addresses of a domain. The mail program replaces the placeholder
+/// `%EMAILADDRESS%` by the user's address.
 pub(super) fn document(servers: &MailServers, domain: &DomainName) -> String {
     // Domain names need no escaping. Without `useGlobalPreferredServer` Thunderbird sends through another
     // account's server.
@@ -40,7 +42,7 @@ pub(super) fn document(servers: &MailServers, domain: &DomainName) -> String {
     )
 }
 
-/// Returns the element of a service by HTTPS.
+/// Returns the XML element for a service that is reached by HTTPS.
 fn service(element: &str, kind: &str, host: &DomainName) -> String {
     format!(
         r#"  <{element} type="{kind}">

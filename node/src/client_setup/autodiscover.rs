@@ -60,7 +60,7 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
 /// Returns the answer of version 2: the URL at which `protocol` is served, or an error to send with status
 /// `400`. `host` is the name by which the client has reached this server.
 pub(super) fn endpoint(protocol: &str, host: &DomainName) -> Result<Value, Value> {
-    // Outlook writes "Autodiscoverv1".
+    // The comparison ignores case, because Outlook writes "Autodiscoverv1".
     match protocol.eq_ignore_ascii_case("AutodiscoverV1") {
         true => Ok(json!({
             "Protocol": "AutodiscoverV1",

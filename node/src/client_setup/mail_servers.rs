@@ -2,16 +2,18 @@
 
 use sterna_storage::types::DomainName;
 
-/// Name and ports as mail programs see them; behind a load balancer the listen ports may differ. Both
-/// mail services use TLS from the start, and the login is the full address.
+/// The host name and ports to which mail programs connect. Behind a load balancer, these ports may differ
+/// from the ports on which the server listens. IMAP and SMTP both use TLS from the start, and the login is
+/// the full address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailServers {
-    /// Host name of both mail services. Their certificate contains it.
+    /// Host name for IMAP and SMTP. The server's certificate contains this name.
     pub host_name: DomainName,
     /// Port of IMAP.
     pub imaps_port: u16,
     /// Port of SMTP.
     pub submissions_port: u16,
-    /// Host name of the server for calendars and contacts, which expects the same login at port 443.
+    /// Host name of the server for calendars and contacts. That server is reached at port 443, with the same
+    /// login as for mail.
     pub calendar_host: Option<DomainName>,
 }

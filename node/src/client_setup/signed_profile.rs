@@ -1,4 +1,4 @@
-//! The Apple profile with a signature of the server's certificate.
+//! Signs the Apple configuration profile with the server's TLS certificate.
 
 use sterna_gateway::net::{ServerTls, is_valid_for};
 use sterna_storage::types::Address;
@@ -9,7 +9,7 @@ use super::{apple_profile, signature};
 /// The settings and certificates from which the answers to mail programs are built.
 #[derive(Debug, Clone)]
 pub struct ClientSetup {
-    /// What is announced.
+    /// The servers that are announced to mail programs.
     pub servers: MailServers,
     /// Certificates that may sign profiles; `None` in tests.
     pub tls: Option<ServerTls>,

@@ -1,5 +1,5 @@
 //! The folder `cluster` in the data folder: the node's certificate and key, the CA certificate, and the last
-//! known nodes, which a start needs. All files are written atomically.
+//! known list of nodes, which the node needs in order to start. All files are written atomically.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,7 +22,7 @@ use super::node_table::NodeList;
 use super::pki::credentials::NodeCertificate;
 use crate::{data_folder, limits};
 
-/// Path of the folder. Each call reads from the disk.
+/// Path of the folder `cluster`. Nothing is cached: each method reads from the disk.
 #[derive(Debug, Clone)]
 pub struct ClusterFolder(PathBuf);
 
@@ -30,7 +30,7 @@ pub struct ClusterFolder(PathBuf);
 #[derive(Serialize, Deserialize)]
 struct StoredNodes {
     addresses: BTreeMap<u64, NodeAddress>,
-    /// Missing in files of older releases.
+    /// The fingerprint of each node's public key. Files of older releases do not contain this field.
     #[serde(default)]
     keys: BTreeMap<u64, String>,
     removed: Vec<u64>,
@@ -69,12 +69,12 @@ impl ClusterFolder {
         self.0.join("joining.key")
     }
 
-    /// Id of a cluster that this node is creating.
+    /// The file with the id of a cluster that this node is creating.
     fn new_cluster_file(&self) -> PathBuf {
         self.0.join("new-cluster")
     }
 
-    /// The certificate before the last renewal.
+    /// The certificate that was in use before the last renewal.
     fn previous(&self) -> PathBuf {
         self.0.join("previous.pem")
     }
@@ -100,7 +100,8 @@ impl ClusterFolder {
     }
 
     /// Loads the certificate to use at `now`. If the latest certificate is not valid yet, returns the
-    /// previous one, provided that it is valid. This happens if the clock was ahead at the last renewal.
+    /// previous certificate, provided that one is valid. A certificate is not valid yet if the clock was
+    /// ahead at the last renewal.
     pub fn credentials_at(&self, now: Timestamp) -> anyhow::Result<Option<NodeCertificate>> {
         let credentials = self.credentials()?;
         if credentials.as_ref().is_none_or(|credentials| credentials.facts.from <= now) {
@@ -136,7 +137,7 @@ impl ClusterFolder {
         data_folder::create(&self.previous(), both(credentials).as_bytes())
     }
 
-    /// Saves the CA key until [`ClusterFolder::delete_authority_key`].
+    /// Saves the CA key. It stays on disk until [`ClusterFolder::delete_authority_key`] is called.
     pub fn save_authority_key(&self, key: &Secret<Vec<u8>>) -> io::Result<()> {
         data_folder::create(&self.authority_key(), pem("PRIVATE KEY", key.expose()).as_bytes())
     }
@@ -201,7 +202,7 @@ impl ClusterFolder {
         id.map(Some).with_context(|| format!("reading {}", path.display()))
     }
 
-    /// Saves the id of a new cluster, before the bucket is marked with it.
+    /// Saves the id of a new cluster. This is done before the id is written to the bucket's ownership marker.
     pub fn save_new_cluster(&self, id: ClusterId) -> io::Result<()> {
         data_folder::create(&self.new_cluster_file(), format!("{id}\n").as_bytes())
     }
@@ -249,7 +250,8 @@ pub(super) fn read_keys(keys: &BTreeMap<u64, String>) -> Result<BTreeMap<NodeId,
     keys.iter().map(|(node, key)| Ok((NodeId(*node), key.parse()?))).collect()
 }
 
-/// Reads a file; `None` if it does not exist. Fails above [`limits::CLUSTER_FILE_OCTETS`].
+/// Reads a file; `None` if it does not exist. Fails if the file is larger than
+/// [`limits::CLUSTER_FILE_OCTETS`].
 fn read(path: &Path) -> anyhow::Result<Option<Zeroizing<Vec<u8>>>> {
     let within = || format!("reading {}", path.display());
     let file = match fs::File::open(path) {

@@ -1,5 +1,5 @@
-//! The data folder of a stopped node of a former primary region. It is opened to read the mail that only that
-//! region has accepted.
+//! The data folder of a stopped node of a former primary region. It is opened to read mail that the former
+//! primary region has accepted and that exists nowhere else.
 
 use std::path::Path;
 

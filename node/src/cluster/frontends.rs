@@ -1,5 +1,5 @@
-//! Removes frontends that are gone without having left the cluster, and forgets them later. The leader of the
-//! directory's group does this.
+//! Removes frontends that have disappeared without leaving the cluster, and later deletes their records. This
+//! runs on the leader of the Raft group `config`.
 
 use std::collections::BTreeMap;
 

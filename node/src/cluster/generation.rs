@@ -1,9 +1,10 @@
-//! The generation of this node's data: a number in the folder of each Raft group, and in the bucket or shared
-//! folder. The node raises it at each start before it takes part in a group, then at intervals, and when it
-//! stops. A folder with a lower number than the bucket is an old copy: it lacks entries and votes that this
-//! node has confirmed.
+//! The generation of this node's data: a number that is stored in the folder of each Raft group, and in the
+//! bucket or shared folder. The node raises the number at each start (before it takes part in a group), at
+//! intervals while it runs, and when it stops. A folder with a lower number than the bucket is an old copy:
+//! it lacks entries and votes that this node has confirmed.
 //!
-//! The folders are written before the bucket, so after a crash between the two they are ahead of it.
+//! The folders are written before the bucket, so after a crash between these writes the folders have a higher
+//! generation than the bucket.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +29,8 @@ pub(super) struct Generation {
     bucket: Bucket,
     folders: [ReplicaFolder; 2],
     /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
-    /// Such an empty folder does not count as an old copy: the group knows this node by the incarnation of
-    /// another folder, and does not let it vote.
+    /// Such an empty folder does not count as an old copy. The group has recorded the incarnation of the
+    /// node's earlier folder, and therefore does not let the node vote with the new one.
     created: Vec<PathBuf>,
     stated: StatedData,
     /// Whether the folders were compared with the bucket since the start.
@@ -64,8 +65,8 @@ impl Generation {
 
     /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
     /// the groups are opened. If the bucket does not answer, awaits `introduction`, which connects to the
-    /// other nodes, and compares the folders with the generation that those nodes remember. The comparison
-    /// with the bucket then follows later.
+    /// other nodes, and compares the folders with the generation that those nodes remember. In that case the
+    /// folders are compared with the bucket later.
     pub(super) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
             Ok(Some(witnessed)) => {
@@ -128,7 +129,7 @@ impl Generation {
     /// Resolves if the data folder turns out to be an old copy while the node runs. The next start replaces
     /// the copy.
     pub(super) async fn wait_outdated(&self) {
-        // The sender is in `self`, so there is no error.
+        // This cannot fail, because `self` owns the sender.
         let _ = self.is_outdated.subscribe().wait_for(|is_outdated| *is_outdated).await;
     }
 
@@ -164,8 +165,8 @@ impl Generation {
     }
 }
 
-/// Raises the generation of lost nodes in the bucket above any value that their folders may hold, so that
-/// they do not take part in a group if they start again.
+/// In the bucket, raises the generation of each lost node above any value that its folders may hold, so that
+/// these nodes do not take part in a group if they start again.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {
@@ -271,7 +272,8 @@ mod tests {
         }
     }
 
-    /// A raise writes two folders, then the bucket, and may end after each of these steps.
+    /// Raising the generation writes two folders and then the bucket. It may be interrupted after any of
+    /// these steps.
     #[tokio::test]
     async fn interrupted_raise_leaves_no_old_copy() {
         let data = Data::new().await;

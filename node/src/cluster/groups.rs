@@ -37,7 +37,7 @@ pub(super) async fn open_group(
     Ok(group)
 }
 
-/// Creates the group with this node as its only voter. Does nothing if it exists.
+/// Creates the group with this node as its only voter. Does nothing if the group already exists.
 pub(super) async fn bootstrap_group(group: &Group, first_node: NodeId) -> anyhow::Result<()> {
     match group.bootstrap(&[first_node]).await {
         Ok(()) | Err(sterna_storage::Error::Exists(_)) => Ok(()),

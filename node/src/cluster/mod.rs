@@ -1,23 +1,23 @@
 //! Authentication and calls between the nodes of a cluster: certificates of the cluster's own CA, and HTTP/2
-//! over mutual TLS. The content of the calls belongs to the storage layer.
+//! over mutual TLS. The storage layer defines the content of the calls.
 //!
 //! Reading order:
 //! - [`Identity`], [`Authority`], [`ClusterFolder`] and [`NodeCertificate`]: identities, certificates, and
 //!   their files.
 //! - [`NodeTable`]: the known nodes and their addresses.
 //! - [`RpcClient`] and [`RpcServer`]: the two sides of a call, with call queues, handshake and limits.
-//! - [`Registrar`]: admission of new nodes; beside it the client side of joining, and the creation of a
+//! - [`Registrar`]: admits new nodes. The module `join` also has the client side of joining, and creates a
 //!   cluster.
 //! - `formation`: nodes that know a common secret create a cluster, or join it, by themselves.
 //! - Certificate renewal and node list sync (background tasks), and waiting until all nodes have applied a
 //!   change.
-//! - `generation` shows that a data folder is an old copy, and `old_copies` has the groups copy their state
-//!   again.
+//! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
+//!   their state to this node again.
 //! - `frontends`: nodes without a disk of their own, which leave the cluster when they stop.
 //! - [`Standby`]: a copy of all metadata in another region.
 //! - `FormerNode`: the data folder of a node of a former primary region.
-//! - [`ClusterNode`]: assembles all of it for one process; `workers` has its background tasks. [`OfflineGroups`]
-//!   opens a node's groups while its server is stopped.
+//! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
+//!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
 pub mod files;
 pub(crate) mod formation;

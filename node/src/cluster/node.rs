@@ -1,5 +1,5 @@
-//! This process as a cluster node: its Raft groups, the cluster port, and background tasks. It starts before
-//! the stores and stops after them.
+//! This process as a cluster node: its Raft groups, the cluster port, and background tasks. The cluster node
+//! is started before the stores are opened, and stopped after they are closed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ pub struct ClusterNode {
     /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
     pub(super) generation: Option<Arc<Generation>>,
     pub(super) health: Readiness,
-    /// Which data formats all nodes read.
+    /// Tracks which data formats all nodes can read.
     formats: CommonFormat,
     drain: Drain,
 }
@@ -152,8 +152,9 @@ impl ClusterNode {
     /// Waits until both Raft groups are available; the first node of a new cluster creates them. Waits
     /// forever without a quorum.
     pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
-        // First asks all nodes whether this node was removed. Waiting for a quorum would not always reveal
-        // that, because most of the voters that this node knows may have been removed too.
+        // First ask all other nodes whether this node was removed from the cluster. Waiting for a quorum
+        // would not always reveal that, because most of the voters that this node knows may have been removed
+        // too.
         self.caller.introduce(self.identity.node).await;
         if self.peers.has_left(self.identity.node) {
             return Err(self.restart_required().await);
@@ -174,7 +175,7 @@ impl ClusterNode {
         if !has_old_copy && kept.contains(&self.identity.node) {
             self.registrar.roster().remove_lost_nodes(&kept, Timestamp::now()).await?;
         }
-        // Nodes that were removed while this one was off must not be accepted any longer.
+        // Nodes that were removed while this node was down must not be accepted any longer.
         while let Err(error) = self.follower().sync_once().await {
             tracing::warn!(%error, "cannot read the node list, retrying");
             tokio::time::sleep(limits::ROSTER_RETRY_INTERVAL).await;
@@ -225,10 +226,11 @@ impl ClusterNode {
         self.groups().iter().find_map(|group| old_copies::obstacle(group))
     }
 
-    /// Resolves when the node needs a restart, which happens in four cases. A group has stopped because its
-    /// disk was full, and there is free space again. The data folder is an old copy, and that could not be
-    /// detected at the start. The certificate of a frontend has expired. Or this node was removed, which is
-    /// then recorded in its folder for the next start.
+    /// Resolves when the node needs a restart, which happens in four cases:
+    /// - A group has stopped because its disk was full, and there is free space again.
+    /// - The data folder is an old copy, and that could not be detected at the start.
+    /// - This node is a frontend and its certificate has expired.
+    /// - This node was removed from the cluster. The removal is recorded in its folder for the next start.
     pub async fn restart_required(&self) -> anyhow::Error {
         tokio::select! {
             reason = self.reopening_required() => reason,
@@ -298,7 +300,8 @@ impl ClusterNode {
         }
     }
 
-    /// Transfers leadership, closes the groups, then the cluster port. A frontend leaves the cluster.
+    /// Transfers leadership, closes the groups, and then closes the cluster port. A frontend also leaves the
+    /// cluster.
     pub async fn shutdown(&self) {
         if self.site.is_frontend {
             self.leave().await;
@@ -324,12 +327,12 @@ impl ClusterNode {
         [self.config.clone(), self.mail.clone()]
     }
 
-    /// Returns the group of the directory.
+    /// Returns the Raft group `config`, which stores the directory of domains and accounts.
     pub fn config_group(&self) -> &Group {
         &self.config
     }
 
-    /// Returns the database of the directory.
+    /// Returns the database that contains the directory of domains and accounts.
     pub fn config_database(&self) -> Database {
         Database::shared(self.config.clone(), self.formats.clone())
     }
@@ -364,7 +367,7 @@ impl ClusterNode {
         members.iter().any(|member| member.node == self.identity.node && member.is_voter)
     }
 
-    /// Makes this node a learner of the directory, unless it is a member already.
+    /// Makes this node a learner of the Raft group `config`, unless it is a member already.
     pub async fn replicate_directory(&self) -> sterna_storage::Result<()> {
         match self.config.status().role {
             Role::New => self.config.add_learner(self.identity.node).await,
@@ -372,7 +375,7 @@ impl ClusterNode {
         }
     }
 
-    /// Returns this node as a standby, if it is one.
+    /// Returns this node's standby state; `None` if the node is not a standby.
     pub fn standby(&self) -> Option<Arc<Standby>> {
         self.standby.clone()
     }
@@ -403,12 +406,13 @@ impl ClusterNode {
         &self.peers
     }
 
-    /// Returns the part that admits new nodes.
+    /// Returns the registrar, which admits new nodes.
     pub fn registrar(&self) -> &Registrar {
         &self.registrar
     }
 
-    /// Sets the source of applied directory versions, which other nodes ask for. To be called once.
+    /// Sets the channel that reports which directory version this node has applied. Other nodes ask for that
+    /// version. Must be called only once.
     pub fn tell_progress(&self, versions: watch::Receiver<u64>) {
         self.progress.set(versions);
     }

@@ -1,5 +1,5 @@
-//! Copies the stored node list into the node table, and to the disk for the next start. Also corrects this
-//! node's site and the nodes' data formats in the stored list.
+//! Copies the stored node list into the in-memory node table, and saves it on disk for the next start. Also
+//! corrects this node's site and the nodes' data formats in the stored list.
 
 use sterna_storage::Error;
 use sterna_storage::cluster::{Node, NodeAddress, RegionName, Roster, Site};
@@ -11,21 +11,21 @@ use super::files::ClusterFolder;
 use super::node_table::{NodeList, NodeTable};
 use crate::limits;
 
-/// Keeps this node's view of the cluster current.
+/// Keeps this node's view of the cluster up to date.
 pub struct NodeSync {
     /// The stored node list.
     pub roster: Roster,
     /// The node table to update.
     pub peers: NodeTable,
-    /// Folder for the copy on disk.
+    /// The folder in which the node list is saved.
     pub folder: ClusterFolder,
     /// Number of this node.
     pub node: NodeId,
     /// Address of this node.
     pub address: NodeAddress,
-    /// Where this node is.
+    /// This node's site: its region, its mail host names, and whether it is a frontend.
     pub site: Site,
-    /// Which data formats all nodes read, to be updated from the node list.
+    /// Tracks which data formats all nodes can read. It is updated from the node list.
     pub formats: CommonFormat,
 }
 
@@ -39,7 +39,8 @@ struct Done {
 }
 
 impl NodeSync {
-    /// Stores this node's address in the node list, then follows the list until `stop`.
+    /// Stores this node's address in the node list, then applies every change of the list until `stop` is
+    /// cancelled.
     pub async fn run(self, stop: CancellationToken) {
         let following = async {
             let mut done = Done::default();
@@ -102,8 +103,8 @@ impl NodeSync {
     }
 
     /// Stores the data format of this node, and of every other node that has reported a format different from
-    /// the stored one. This node does so for the others because a node that was downgraded to the first
-    /// release does not correct its own record.
+    /// the stored one. This node also corrects the records of other nodes, because a node that was downgraded
+    /// to the first release does not correct its own record.
     async fn correct_data_formats(&self, nodes: &[Node]) -> Result<(), Error> {
         for node in current(nodes) {
             let reported = match node.id == self.node {

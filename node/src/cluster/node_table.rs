@@ -21,7 +21,7 @@ pub struct NodeList {
     pub keys: BTreeMap<NodeId, Fingerprint>,
     /// Removed nodes: they are neither called nor answered.
     pub removed: BTreeSet<NodeId>,
-    /// Region of the voters; `None` if they state none.
+    /// Region of the voters; `None` if the voters have no region.
     pub primary_region: Option<RegionName>,
     /// Whether this is the complete stored list and the database is available. If so, no other nodes exist.
     pub is_complete: bool,
@@ -31,13 +31,13 @@ pub struct NodeList {
 /// because a node's disk contains what is needed to issue certificates, and may be stolen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exclusion {
-    /// It was removed.
+    /// The node was removed from the cluster.
     #[error("node {0} was removed from the cluster")]
     Removed(NodeId),
-    /// It is not in the node list.
+    /// The node is not in the node list.
     #[error("node {0} is not in the node list")]
     Unknown(NodeId),
-    /// Its number belongs to another key.
+    /// The node list has a different key for this node number.
     #[error("node {0} has another key")]
     OtherKey(NodeId),
 }
@@ -58,7 +58,7 @@ impl NodeList {
     }
 
     /// Checks that the node with this number and key belongs to the cluster. While the list is incomplete,
-    /// unknown nodes are accepted: they may have joined while this node was off.
+    /// unknown nodes are accepted, because they may have joined while this node was down.
     pub fn check(&self, node: NodeId, key: &Fingerprint) -> Result<(), Exclusion> {
         match self.keys.get(&node) {
             _ if self.removed.contains(&node) => Err(Exclusion::Removed(node)),
@@ -77,18 +77,18 @@ pub struct NodeTable(Arc<Inner>);
 struct Inner {
     members: watch::Sender<Arc<NodeList>>,
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
-    /// Reported addresses of nodes that may have joined while this one was off. One of them may be the
-    /// leader, without which the node list cannot be read. The map is cleared once the node list has been
-    /// read.
+    /// Addresses that were reported by nodes which are not in the node list. Such nodes may have joined while
+    /// this node was down. One of them may be the leader, without which the node list cannot be read. The map
+    /// is cleared once the node list has been read.
     unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
-    /// The node that has rejected this one as removed.
+    /// The node that has refused this node's connection because this node was removed from the cluster.
     removed_by: watch::Sender<Option<NodeId>>,
-    /// Data formats that nodes have reported, until they are compared with the stored ones.
+    /// Data formats that nodes have reported. Each is kept until it has been compared with the stored format.
     data_formats: Mutex<BTreeMap<NodeId, DataFormat>>,
     stated: StatedData,
 }
 
-/// An address reported by its node but not stored yet.
+/// A new address that a node has reported for itself, but that is not in the stored node list yet.
 #[derive(Debug)]
 struct AddressChange {
     /// The address that was stored when the node reported a new one. As long as the node list still contains
@@ -109,8 +109,8 @@ impl NodeTable {
         self.0.members.borrow().clone()
     }
 
-    /// Replaces the nodes by the stored list, and returns whether addresses or removals changed. Keeps the
-    /// address that a node has reported itself until the stored one changes.
+    /// Replaces the nodes by the stored list, and returns whether addresses or removals changed. An address
+    /// that a node has reported for itself is kept until that node's stored address changes.
     pub fn replace(&self, mut members: NodeList) -> bool {
         self.0.moves.lock().retain(|node, moved| match members.addresses.get_mut(node) {
             Some(address) if *address == moved.from => {
@@ -134,8 +134,8 @@ impl NodeTable {
         is_news
     }
 
-    /// Marks the list as incomplete while the database is unavailable: nodes may have joined since, and a
-    /// quorum may need them.
+    /// Marks the list as incomplete while the database is unavailable. Nodes may have joined since the list
+    /// was read, and a quorum may need them.
     pub fn mark_incomplete(&self) {
         self.0.members.send_if_modified(|current| {
             let were_all = current.is_complete;
@@ -199,18 +199,18 @@ impl NodeTable {
         self.0.members.borrow().removed.contains(&node)
     }
 
-    /// Records that the node `by` has rejected this node as removed. This node's own list may be too old to
-    /// show the removal.
+    /// Records that the node `by` has refused a connection because this node was removed from the cluster.
+    /// This node's own list may be too old to show the removal.
     pub fn report_removal(&self, by: NodeId) {
         self.0.removed_by.send_if_modified(|known| known.replace(by).is_none());
     }
 
-    /// Returns whether `own`, the number of this node, is known as removed.
+    /// Returns whether this node is known to have been removed. `own` is this node's number.
     pub fn has_left(&self, own: NodeId) -> bool {
         self.0.removed_by.borrow().is_some() || self.0.members.borrow().removed.contains(&own)
     }
 
-    /// Waits until `own`, the number of this node, is known as removed.
+    /// Waits until this node is known to have been removed. `own` is this node's number.
     pub async fn wait_for_removal(&self, own: NodeId) {
         let (mut reports, mut members) = (self.0.removed_by.subscribe(), self.0.members.subscribe());
         // Neither branch can fail, because `self` owns the senders.

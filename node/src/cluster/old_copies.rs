@@ -23,7 +23,8 @@ pub(super) fn is_replaced(group: &Group) -> bool {
     ReplicaFolder::of(group.config()).old_copy().exists()
 }
 
-/// Returns why this node does not serve the group, if an old copy of its folder was found.
+/// If an old copy of the group's folder was found, returns a text that explains why this node does not serve
+/// the group.
 pub(crate) fn obstacle(group: &Group) -> Option<String> {
     is_replaced(group).then(|| {
         let group = group.name();

@@ -1,5 +1,6 @@
-//! Finds out on which nodes a change of the directory is applied. A node answers as soon as it has applied
-//! the change, or after a timeout with its current version. Messages are versioned and of fixed length.
+//! Finds out which nodes have applied a change to the directory of domains and accounts. A node answers as
+//! soon as it has applied the change. After a timeout, it answers with its current version instead. Messages
+//! are versioned and of fixed length.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -71,15 +72,16 @@ impl AppliedVersion {
     /// `None` while the directory is not open.
     async fn reaches(&self, version: u64, timeout: Duration) -> Option<u64> {
         let mut versions = self.0.get()?.clone();
-        // The result is ignored: the version that is returned below shows whether the timeout expired.
+        // The result is ignored, because the version that is returned below shows whether the timeout
+        // expired.
         let _ = tokio::time::timeout(timeout, versions.wait_for(|at| *at >= version)).await;
         let at = *versions.borrow();
         Some(at)
     }
 }
 
-/// Handles calls of other nodes: answers those about directory versions, passes all others to the Raft
-/// groups.
+/// Handles calls from other nodes. Answers calls about directory versions itself, and passes all other calls
+/// to the Raft groups.
 pub struct RpcHandler {
     groups: Arc<GroupRegistry>,
     progress: AppliedVersion,
@@ -118,9 +120,9 @@ impl RequestHandler for RpcHandler {
 /// The asking node and the version that it has applied itself.
 #[derive(Debug, Clone, Copy)]
 pub struct OwnVersion<'a> {
-    /// Its number.
+    /// The asking node's number.
     pub node: NodeId,
-    /// The version.
+    /// The directory version that the asking node has applied.
     pub applied: &'a AppliedVersion,
 }
 

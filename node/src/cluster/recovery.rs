@@ -27,7 +27,8 @@ use crate::config::Config;
 use crate::limits;
 use crate::server::body_storage;
 
-/// Returns what this node has of each Raft group. For recovery after other voters are lost.
+/// Returns the state that this node has of each Raft group. Used for recovery after the other voters are
+/// lost.
 pub async fn recovery_state(
     config: &Config,
 ) -> anyhow::Result<Vec<(GroupConfig, quorum_loss::SurvivorState)>> {
@@ -56,8 +57,8 @@ async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::S
     Ok(if progress(&old_remains) > progress(&remains) { (old, old_remains) } else { (group, remains) })
 }
 
-/// Makes this node the only voter of its cluster, provided that its state is still `accepted`, the result of
-/// [`recovery_state`]. The next start skips the ids that lost nodes may have used.
+/// Makes this node the only voter of its cluster, provided that its state still equals `accepted`, which is
+/// an earlier result of [`recovery_state`]. The next start skips the ids that lost nodes may have used.
 pub async fn force_single_voter(
     config: &Config,
     accepted: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -68,7 +69,8 @@ pub async fn force_single_voter(
         let kept = keep_alone(group_config(config, &group.name, node), group, remains).await;
         kept.with_context(|| format!("making this node the only voter of the Raft group {}", group.name))?;
     }
-    // The other nodes may have newer data than this one, so the next start must reject them.
+    // The other nodes may have newer data than this node, so this node must reject them from its next start
+    // on.
     let mut members = folder.members()?;
     members.removed.extend(members.addresses.keys().filter(|other| **other != node));
     members.addresses.retain(|other, _| *other == node);
@@ -88,13 +90,13 @@ async fn keep_alone(
         folder.restore_old_copy()?;
     }
     quorum_loss::force_single_voter(&group, remains).await?;
-    // From now on this folder holds the cluster's current data, however old it is.
+    // From now on this folder counts as the cluster's current data, even if it was an old copy.
     folder.set_generation(ReplicaFolder::CURRENT)?;
     folder.delete_old_copy()
 }
 
 /// Marks all other known nodes in the bucket, so that they do not serve with their old data if they start
-/// again. To be called before [`force_single_voter`], which forgets them.
+/// again. Must be called before [`force_single_voter`], which deletes these nodes from the saved node list.
 pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     let (folder, credentials) = folder_of_node(config)?;
     let Identity { cluster, node } = credentials.facts.identity;
@@ -106,7 +108,8 @@ pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
 }
 
 /// Returns which messages would lack their bodies if this standby used its own copy of the bodies. Returns
-/// `None` if it has no such copy, or uses it already. `remains` is the result of [`recovery_state`].
+/// `None` if the standby has no such copy, or already uses the copy as its body store. `remains` is the
+/// result of [`recovery_state`].
 pub async fn missing_bodies(
     config: &Config,
     remains: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -129,8 +132,8 @@ fn has_own_bodies(config: &Config) -> bool {
     config.standby.bodies.is_some() && !config.standby.is_promoted
 }
 
-/// Makes this standby's own copy of the bodies the body store, from the next start on. Returns `false` if it
-/// has no such copy.
+/// Switches the body store to this standby's own copy of the bodies, from the next start on. Returns `false`
+/// if the standby has no such copy.
 pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
     if !has_own_bodies(config) {
         return Ok(config.standby.is_promoted);

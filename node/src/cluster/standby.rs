@@ -27,7 +27,8 @@ pub struct Standby {
     node: NodeId,
     mail: Arc<Group>,
     database: Database,
-    /// Lag at the last comparison with the primary region, and when that was.
+    /// How far the copy of the metadata was behind at the last comparison with the primary region, and the
+    /// time of that comparison.
     compared: Mutex<Option<(Duration, Instant)>>,
     /// Present if `standby.bodies` is set.
     bodies: Option<RunningCopy>,
@@ -39,9 +40,9 @@ pub struct Standby {
 
 /// A rehearsed promotion.
 pub struct Drill {
-    /// What it found.
+    /// What the rehearsal has found.
     pub result: Rehearsal,
-    /// Estimated time that a promotion takes, from the stop of this node to the end of its start.
+    /// Estimated duration of a promotion, from stopping this node until it has started again.
     pub promotion: Duration,
 }
 
@@ -65,7 +66,8 @@ pub(crate) fn records_folder(data: &Path) -> PathBuf {
 }
 
 impl Standby {
-    /// Starts to copy the bodies if there is a bucket for them.
+    /// Starts the standby. If a bucket for its copy of the bodies is configured, also starts copying the
+    /// bodies.
     pub(super) async fn start(
         config: &Config,
         identity: Identity,
@@ -99,7 +101,7 @@ impl Standby {
         self.bodies.as_ref().map(|bodies| &*bodies.copy)
     }
 
-    /// Makes this node a learner, then measures at intervals how far it is behind, forever.
+    /// Makes this node a learner, then measures at intervals how far its copy is behind. Never returns.
     pub(super) async fn run(&self) {
         let said = LogRateLimit::new(limits::WAITING_LOG_INTERVAL);
         loop {
@@ -136,7 +138,7 @@ impl Standby {
         Ok(Drill { result, promotion })
     }
 
-    /// Stops copying bodies. The next start continues.
+    /// Stops copying bodies. Copying continues at the next start.
     pub(super) async fn close(&self) {
         let Some(RunningCopy { records, task, .. }) = &self.bodies else { return };
         let task = task.lock().take();

@@ -1,6 +1,6 @@
-//! What nodes state about their data in the handshake: its generation, and the incarnation of each group's
-//! folder. While the bucket is unavailable, a node learns its last generation from the other nodes, which
-//! remember it.
+//! What a node states about its data in the handshake: the generation of the data, and the incarnation of
+//! each group's folder. While the bucket is unavailable, a node learns its last generation from the other
+//! nodes, which remember it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sterna_storage::raft::NodeId;
 
-/// Part of a handshake message.
+/// What a node states about its data, as a part of its handshake message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::cluster) struct DataStatement {
     /// Generation of the sender's data.
@@ -27,7 +27,7 @@ pub(in crate::cluster) struct StatedData(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     own: DataStatement,
-    /// The highest generation that another node remembers of this one.
+    /// The highest generation of this node's data that any other node remembers.
     remembered: Option<u64>,
     others: BTreeMap<NodeId, DataStatement>,
 }
@@ -59,7 +59,7 @@ impl StatedData {
         *known = statement;
     }
 
-    /// Returns the highest generation that another node remembers of this one.
+    /// Returns the highest generation of this node's data that any other node remembers.
     pub(in crate::cluster) fn remembered(&self) -> Option<u64> {
         self.0.lock().remembered
     }

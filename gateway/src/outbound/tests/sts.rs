@@ -65,11 +65,11 @@ async fn enforced_policy_requires_verified_tls() {
         assert!(status[0].starts_with("4."), "{recipient}: {status:?}");
     }
     assert_eq!((count(&forged, "MAIL"), count(&bare, "MAIL")), (0, 0));
-    // Another domain of the same host without a policy.
+    // This domain uses the same host, but has no policy.
     assert_eq!(run(&outbound, &["b@free.test"]).await, ["bare.test"]);
 }
 
-/// Delivers a message with a demand for TLS, or a waiver of it.
+/// Delivers a message for which the sender requires TLS, waives it, or specifies nothing.
 async fn run_with(outbound: &Outbound, recipient: &str, sender_tls: SenderTls) -> String {
     let mut job = job(outbound, &[recipient]);
     job.request.sender_tls = sender_tls;
@@ -117,7 +117,7 @@ async fn sender_requires_tls_for_the_whole_way() {
     let mut report = job(&outbound, &["b@old.test"]);
     (report.request.sender, report.request.sender_tls) = (None, SenderTls::Required);
     assert_eq!(shown(outbound.deliver(&report).await), ["old.test"]);
-    // The policy of the domain requires TLS, the sender does not.
+    // The domain's policy requires TLS, although the sender does not.
     assert_eq!(run_with(&outbound, "b@bare.test", SenderTls::Unspecified).await, "4.4.2");
     assert_eq!(run_with(&outbound, "b@bare.test", SenderTls::Optional).await, "bare.test");
 }

@@ -1,4 +1,4 @@
-//! Checks actions.
+//! Checks and compiles the actions of a script.
 
 use super::conditions::flag_variable;
 use super::scope::{Author, Scope};
@@ -12,7 +12,7 @@ type Result<T> = std::result::Result<T, ScriptError>;
 
 const FLAGS: [&str; 2] = ["imap4flags", "imapflags"];
 
-/// Checks an action; `None` if there is none with this name.
+/// Checks an action; `None` if no action has this name.
 pub(super) fn action(scope: &Scope, node: &Node) -> Result<Option<Command>> {
     let mut arguments = Arguments::new(node);
     let found = match node.name.as_str() {
@@ -95,7 +95,8 @@ fn redirect(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     Ok(Command::Redirect { address, copy })
 }
 
-/// Returns whether the text can be an address with a domain. The interpreter parses it exactly.
+/// Returns whether the text looks like an address with a domain. This is a rough check; the interpreter
+/// parses the address fully.
 fn is_address(text: &str) -> bool {
     let text = text.trim();
     text.rsplit_once('@').is_some_and(|(local, domain)| !local.is_empty() && !domain.is_empty())
@@ -122,7 +123,7 @@ fn extract_text(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command>
     Ok(Command::ExtractText { variable: scope.variable(arguments, name)?, modifiers, characters })
 }
 
-/// Reads the modifiers of a value, in order of application.
+/// Reads the modifiers of a value, and returns them in the order in which they are applied.
 fn modifiers(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Vec<Modifier>> {
     let groups: [&[(&str, Modifier)]; 5] = [
         &[("lower", Modifier::Lower), ("upper", Modifier::Upper)],

@@ -1,4 +1,4 @@
-//! Checks tests.
+//! Checks and compiles the tests of a script.
 
 use super::scope::Scope;
 use crate::sieve::arguments::Arguments;
@@ -11,7 +11,7 @@ use crate::sieve::template::{Template, Variable};
 
 type Result<T> = std::result::Result<T, ScriptError>;
 
-/// Checks a test. `ihave` adds the extensions that it finds to the scope.
+/// Checks a test. An `ihave` test adds the supported extensions that it names to `scope`.
 pub(super) fn test(scope: &mut Scope, node: &Node) -> Result<Test> {
     let mut arguments = Arguments::new(node);
     let found = match node.name.as_str() {

@@ -97,7 +97,7 @@ fn for_every_part(scope: &Scope, node: &Node) -> Result<Command> {
     block(&mut inner, commands).map(Command::ForEveryPart)
 }
 
-/// Counts the loops that `break` leaves.
+/// Checks a `break` command, and determines how many loops it leaves.
 fn leave_loop(scope: &Scope, node: &Node) -> Result<Command> {
     let mut arguments = Arguments::new(node);
     scope.needs(&arguments, &["foreverypart", "extracttext"])?;

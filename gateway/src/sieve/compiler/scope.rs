@@ -1,4 +1,4 @@
-//! The extensions that a script requires, and what they change in its strings.
+//! The extensions that a script requires, and their effect on how the script's strings are parsed.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::sieve::matching::{self, Comparator, MatchType, Relation};
 use crate::sieve::program::{Index, Key, Matching};
 use crate::sieve::template::{self, Template, Variable};
 
-/// All extensions that scripts may require. `imapflags` and `notify` are those of old drafts.
+/// All extensions that scripts may require. `imapflags` and `notify` come from old drafts.
 pub(in crate::sieve) const CAPABILITIES: [&str; 37] = [
     "body",
     "comparator-i;ascii-casemap",
@@ -49,8 +49,8 @@ pub(in crate::sieve) const CAPABILITIES: [&str; 37] = [
     "virustest",
 ];
 
-/// Extensions that let a script reveal text of a message: by sending it elsewhere, by using it as the name of
-/// a folder, or by putting it into an error that the trace shows.
+/// Extensions that let a script reveal the text of a message. The script could send the text elsewhere, use
+/// it as a folder name, or put it into an error that the trace shows.
 const SENDING: [&str; 4] = ["enotify", "notify", "variables", "extracttext"];
 
 /// The author of a script.
@@ -58,16 +58,16 @@ const SENDING: [&str; 4] = ["enotify", "notify", "variables", "extracttext"];
 pub(in crate::sieve) enum Author {
     /// The owner of the mail, or an administrator of the server.
     Owner,
-    /// An administrator of a domain, for the mail of its accounts.
+    /// A domain administrator. The script filters the mail of the domain's accounts.
     DomainAdmin,
 }
 
-/// The extensions in force at one place of the script.
+/// The extensions that are enabled at one point in the script.
 #[derive(Debug, Clone)]
 pub(super) struct Scope {
     pub(super) author: Author,
     required: BTreeSet<&'static str>,
-    /// Names of the loops around this place, outermost first.
+    /// Names of the enclosing loops, outermost first.
     pub(super) loops: Vec<Option<String>>,
 }
 
@@ -97,7 +97,8 @@ impl Scope {
         }
     }
 
-    /// Removes a tag that an extension adds.
+    /// Removes a tag from the arguments, and returns whether it was there. The tag is an error unless the
+    /// script requires one of the extensions in `any_of`.
     pub(super) fn tag(
         &self,
         arguments: &mut Arguments<'_>,
@@ -153,7 +154,7 @@ impl Scope {
         }
     }
 
-    /// As [`Self::matching`], for the tests that also compare with address lists (RFC 6134 §2.2).
+    /// Like [`Self::matching`], but for the tests that can also compare with address lists (RFC 6134 §2.2).
     pub(super) fn matching_or_list(&self, arguments: &mut Arguments<'_>) -> Result<Matching, ScriptError> {
         if !self.tag(arguments, "list", &["extlists"])? {
             return self.matching(arguments);
@@ -168,7 +169,7 @@ impl Scope {
         }
     }
 
-    /// Reads match type and comparator. The keys follow later.
+    /// Reads the match type and the comparator. The keys are added later by [`Self::with_keys`].
     pub(super) fn matching(&self, arguments: &mut Arguments<'_>) -> Result<Matching, ScriptError> {
         let comparator = match arguments.tagged_string("comparator")? {
             None | Some("i;ascii-casemap" | "i;unicode-casemap") => Comparator::AsciiCasemap,
@@ -228,7 +229,7 @@ impl Scope {
         Ok(Matching { keys, ..matching })
     }
 
-    /// Reads `:index` and `:last`. `any_of` are the extensions that define them.
+    /// Reads `:index` and `:last`. `any_of` lists the extensions that define these tags.
     pub(super) fn index(
         &self,
         arguments: &mut Arguments<'_>,

@@ -10,11 +10,13 @@ use crate::sieve::outcome::{Action, Destination, Filing, HeaderEdit, Notificatio
 use crate::sieve::program::{Command, FileInto, FlagChange, Index, Matching, Modifier, Notify, Vacation};
 use crate::sieve::template::{Template, Variable};
 
-/// Fields that scripts cannot change: they record what has happened to the message (RFC 5293 §6).
+/// Header fields that scripts cannot change, because the fields record what has happened to the message
+/// (RFC 5293 §6).
 const PROTECTED_FIELDS: [&str; 5] =
     ["Received", "Auto-Submitted", "Authentication-Results", "Return-Path", "Delivered-To"];
 
-/// Longest value of an added field, in octets: fits on one line with its name.
+/// Maximum length of the value of an added field, in octets. A value of this length fits on one line with the
+/// field's name.
 const FIELD_VALUE_OCTETS: usize = 900;
 
 impl State<'_> {
@@ -79,7 +81,7 @@ impl State<'_> {
         Ok(())
     }
 
-    /// Stores a copy, unless there is one in that folder already (RFC 5228 §2.10.3).
+    /// Files a copy, unless the destination folder already gets one (RFC 5228 §2.10.3).
     pub(super) fn file(&mut self, destination: Destination, flags: Option<&[Template]>) -> Step<()> {
         let is_same = |action: &Action| matches!(action, Action::File(one) if one.destination == destination);
         let known = self.outcome.actions.iter().position(is_same);
@@ -176,7 +178,7 @@ impl State<'_> {
         if self.own_actions().iter().any(is_reply) {
             return Err(Stop::Failed("only one vacation reply is allowed".into()));
         }
-        // The reply of a later script replaces that of an earlier one, such as the domain's script.
+        // The reply of a later script replaces the reply of an earlier script, such as the domain's script.
         if let Some(earlier) = self.outcome.actions.iter().position(is_reply) {
             self.outcome.actions.remove(earlier);
             self.first_action -= 1;

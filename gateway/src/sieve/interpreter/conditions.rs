@@ -186,7 +186,8 @@ impl<'a> State<'a> {
         is_found
     }
 
-    /// Looks the values up in an address list. The first one found becomes `${0}` (RFC 6134 §2.2).
+    /// Looks the values up in an address list. The first value that is in the list becomes `${0}` (RFC 6134
+    /// §2.2).
     fn is_listed<V: AsRef<str>>(&mut self, name: &str, values: &[V]) -> Step<bool> {
         let Some(list) = AddressList::parse(name) else {
             return Err(Stop::Failed(format!("there is no address list {name:?}")));
@@ -221,7 +222,7 @@ impl<'a> State<'a> {
         Ok(fields.iter().flat_map(read).collect())
     }
 
-    /// Returns the positions of the MIME parts with the headers that a test reads.
+    /// Returns the positions of the MIME parts in which a test reads the header.
     fn parts_of(&self, source: HeaderSource) -> Range<usize> {
         let part = self.frame.part.unwrap_or(0);
         match source {
@@ -231,7 +232,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Counts the work of a test that looks for some fields in the headers of MIME parts.
+    /// Charges the cost of searching the headers of MIME parts for `fields` field names to the script's work
+    /// limit.
     fn count_header(&mut self, source: HeaderSource, fields: usize) -> Step<()> {
         if source == HeaderSource::Message {
             return Ok(());
@@ -266,7 +268,7 @@ impl<'a> State<'a> {
                 "to" => self.facts.recipient,
                 _ => continue,
             };
-            // The null reverse-path is empty in every part (RFC 5228 §5.4).
+            // Every address part of the null reverse-path is the empty string (RFC 5228 §5.4).
             match address.rsplit_once('@') {
                 None => values.push(address.to_owned()),
                 Some((local, domain)) => values.extend(address_part(local, domain, part)),
@@ -284,7 +286,7 @@ impl<'a> State<'a> {
                 self.body().of_types(&types).into_iter().map(String::from).collect()
             }
         };
-        // Wildcards in bodies set no variables (RFC 5173 §6).
+        // Wildcards in a `body` test do not set match variables (RFC 5173 §6).
         self.matches(matching, &texts, false)
     }
 
@@ -360,7 +362,7 @@ impl<'a> State<'a> {
     }
 }
 
-/// Returns the field that an index names, if it exists.
+/// Returns the field that `:index` selects, if it exists.
 fn select<T>(fields: &[T], index: Index) -> &[T] {
     let position = match index.from_last {
         true => fields.len().checked_sub(index.number),
@@ -369,16 +371,16 @@ fn select<T>(fields: &[T], index: Index) -> &[T] {
     position.and_then(|position| fields.get(position..=position)).unwrap_or_default()
 }
 
-/// Returns the position that an index names among several.
+/// Returns the position that `:index` selects, or all positions if there is no index.
 pub(super) fn select_position(positions: &[usize], index: Option<Index>) -> Vec<usize> {
     index.map_or(positions, |index| select(positions, index)).to_vec()
 }
 
-/// Returns a part of each address in a field.
+/// Returns the requested address part of each address in a field.
 fn addresses(value: &[u8], part: AddressPart) -> Vec<String> {
     let text = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
     let read = |entry: address::HeaderAddress<'_>| {
-        // Start and end of a group have no host.
+        // The entries that mark the start and the end of an address group have no host.
         let (local, domain) = (text(entry.mailbox.as_deref()?), text(entry.host.as_deref()?));
         if domain.is_empty() {
             return (part != AddressPart::Domain && part != AddressPart::Detail).then_some(local);

@@ -18,23 +18,23 @@ enum Flow {
     Break(usize),
 }
 
-/// What a chain of scripts wants done with a message.
+/// The actions that a chain of scripts has chosen for a message.
 #[derive(Debug, Clone)]
 pub struct ChainOutcome {
     /// The actions of all scripts.
     pub outcome: Outcome,
-    /// What became of each script, in the same order.
+    /// The result of each script, in the order of the chain.
     pub results: Vec<ScriptResult>,
 }
 
-/// What became of a script in a chain.
+/// The result of one script in a chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptResult {
-    /// It has run, with these actions.
+    /// The script has run, and has produced these actions.
     Finished(Vec<Action>),
-    /// It has failed, and counts as if it had kept the message.
+    /// The script has failed, and is treated as if it had kept the message.
     Failed(ScriptError),
-    /// A script before it has decided where the message goes.
+    /// The script did not run, because an earlier script has decided where the message goes.
     Skipped,
 }
 
@@ -179,7 +179,7 @@ impl State<'_> {
         self.open_scripts.push(key);
         let outer = std::mem::take(&mut self.frame);
         let flow = self.block(&script.commands).map_err(|stop| match stop {
-            // The line is that of the included script.
+            // The line number in the error refers to the included script.
             Stop::Located(error) => Stop::Failed(format!("script {:?}, {error}", include.name)),
             other => other,
         })?;
@@ -212,7 +212,8 @@ impl State<'_> {
         let is_reject = |action: &Action| matches!(action, Action::Reject { .. });
         match (self.own_actions().iter().any(is_reject), self.own_actions().len()) {
             (true, 1) => {
-                // A refused message has no copies: those of earlier scripts are dropped.
+                // A rejected message is not stored, so the copies that earlier scripts have filed are
+                // dropped.
                 self.outcome.actions.drain(..self.first_action);
                 self.first_action = 0;
                 Ok(())

@@ -1,4 +1,4 @@
-//! The state of a running script: its variables, limits, and what it has asked for.
+//! The state of a running script: its variables, limits, and the actions that it has requested.
 
 use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
@@ -29,12 +29,13 @@ impl From<String> for Stop {
 
 pub(super) type Step<T> = Result<T, Stop>;
 
-/// Variables and shared names of one script. Included scripts have their own (RFC 6609 §3.4).
+/// The variables of one script, and the names that it has declared global. Each included script has its own
+/// frame (RFC 6609 §3.4).
 #[derive(Debug, Default)]
 pub(super) struct Frame {
     pub(super) variables: HashMap<String, String>,
     pub(super) global: HashSet<String>,
-    /// The MIME part that the innermost loop is at.
+    /// The current MIME part of the innermost loop.
     pub(super) part: Option<usize>,
 }
 
@@ -46,16 +47,18 @@ pub(super) struct State<'a> {
     body: OnceCell<BodyView>,
     pub(super) frame: Frame,
     pub(super) shared: HashMap<String, String>,
-    /// What the last successful match found.
+    /// The match variables that the last successful match has set.
     pub(super) matched: Vec<String>,
     /// The flags for `keep` and `fileinto` without `:flags`.
     pub(super) flags: Vec<String>,
     pub(super) outcome: Outcome,
     pub(super) implicit_keep: bool,
-    /// Whether a script of the chain has run, and where the actions of the current one begin.
+    /// Whether any script of the chain has started. `first_action` is the index of the current script's first
+    /// action.
     pub(super) has_begun: bool,
     pub(super) first_action: usize,
-    /// Names of the scripts that run, outermost first, and of all that were included.
+    /// Names of the scripts that are running, outermost first. `included` has the names of all scripts that
+    /// were included so far.
     pub(super) open_scripts: Vec<(bool, String)>,
     pub(super) included: HashSet<(bool, String)>,
     work: usize,
@@ -83,7 +86,7 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Resets what belongs to a single script of a chain.
+    /// Resets the state that is not carried over from one script of a chain to the next.
     pub(super) fn begin(&mut self) {
         (self.frame, self.work, self.implicit_keep, self.has_begun) = (Frame::default(), 0, true, true);
         self.shared.clear();
@@ -98,7 +101,7 @@ impl<'a> State<'a> {
         (self.outcome.clone(), self.header.clone(), self.flags.clone())
     }
 
-    /// Takes back all that a failed script has done, and keeps the message.
+    /// Undoes everything that a failed script has done, and adds a `keep` action.
     pub(super) fn restore(&mut self, before: (Outcome, HeaderView<'a>, Vec<String>)) {
         (self.outcome, self.header, self.flags) = before;
         let (flags, edits) = (self.flags.clone(), self.outcome.edits.len());
@@ -138,7 +141,7 @@ impl<'a> State<'a> {
         found.map(String::as_str).unwrap_or_default()
     }
 
-    /// Sets a variable; cuts the value at the limit.
+    /// Sets a variable. A value that exceeds the length limit is truncated.
     pub(super) fn set(&mut self, variable: &Variable, mut value: String) -> Step<()> {
         value.truncate(value.floor_char_boundary(SIEVE_STRING_OCTETS));
         let (variables, name) = match variable {

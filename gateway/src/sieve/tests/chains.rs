@@ -1,10 +1,10 @@
-//! Several scripts for one message: a domain's scripts, with an account's script between them.
+//! Several scripts for one message: an account's script runs between two scripts of its domain.
 
 use super::*;
 
 const FILE: &str = r#"require ["fileinto", "copy", "imap4flags", "editheader", "vacation", "reject"];"#;
 
-/// Returns the actions, and what became of each script.
+/// Returns the actions, and the result of each script.
 fn run_all(scripts: &[&str]) -> (String, String) {
     let parsed: Vec<_> = scripts.iter().map(|text| Script::parse(&format!("{FILE} {text}"))).collect();
     let chain = Case::new("Subject: x").chain(&parsed).expect("no question");

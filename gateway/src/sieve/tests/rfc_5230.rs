@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Returns what identifies the reply to a message with this subject.
+/// Returns the key that identifies the automatic reply to a message with this subject.
 fn key(script: &str, subject: &str) -> String {
     let outcome = Case::new(&format!("Subject: {subject}")).outcome(script).expect("runs");
     let reply = outcome.actions.into_iter().find_map(|action| match action {

@@ -1,4 +1,4 @@
-//! Scripts that mail programs write, and wrong ones.
+//! Tests with scripts that mail programs generate, and with invalid scripts.
 
 use proptest::prelude::*;
 

@@ -6,7 +6,7 @@ use super::Extensions;
 use crate::limits::OUTBOUND_COMMAND_OCTETS;
 use crate::login::sasl::encode_line;
 
-/// Login at another server.
+/// Credentials for a login at another server.
 #[derive(Debug, Clone)]
 pub struct ClientCredentials {
     /// Login name.
@@ -22,14 +22,15 @@ pub(super) struct ClientLogin {
 }
 
 impl std::fmt::Debug for ClientLogin {
-    /// Never shows the responses: they contain the password.
+    /// Never shows the responses, because they contain the password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ClientLogin").field("responses", &self.responses.len()).finish()
     }
 }
 
 impl ClientLogin {
-    /// Returns the login and its first command; `None` if the server offers no mechanism for it.
+    /// Starts a login, and returns it with its first command. Returns `None` if the server offers neither
+    /// PLAIN nor LOGIN.
     pub(super) fn start(credentials: &ClientCredentials, offers: &Extensions) -> Option<(Self, String)> {
         let (login, password) = (&credentials.login, credentials.password.expose());
         let line = |octets: &[u8]| format!("{}\r\n", encode_line(octets));
@@ -48,7 +49,7 @@ impl ClientLogin {
         Some((Self { responses: responses.into_iter() }, command))
     }
 
-    /// Returns the response to a challenge; `None` if the mechanism has no further one.
+    /// Returns the response to a challenge; `None` if the mechanism has no further response.
     pub(super) fn respond(&mut self) -> Option<String> {
         self.responses.next()
     }

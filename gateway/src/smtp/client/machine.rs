@@ -14,11 +14,11 @@ use crate::limits::{OUTBOUND_COMMAND_TIMEOUT, OUTBOUND_DATA_DONE_TIMEOUT, OUTBOU
 /// When to use STARTTLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TlsUse {
-    /// Never; also for connections that use TLS from the start.
+    /// Never. Connections that use TLS from the start also have this value.
     Never,
     /// If the server announces it.
     IfOffered,
-    /// Always: without TLS nothing is sent.
+    /// Always. Without TLS, no mail is sent.
     Required,
 }
 
@@ -39,7 +39,7 @@ pub struct ClientConfig {
 /// or later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The server rejected the greeting, EHLO and HELO, or a required STARTTLS.
+    /// The server sent a negative greeting, rejected both EHLO and HELO, or rejected a required STARTTLS.
     #[error("refused: {0}")]
     Refused(PeerReply),
     /// The server replied 421 and closes the connection.
@@ -48,13 +48,13 @@ pub enum ClientError {
     /// TLS is required, but the server does not announce STARTTLS.
     #[error("the server offers no STARTTLS")]
     NoTls,
-    /// A login is required, but the server announces no mechanism that this client has.
+    /// A login is required, but the server announces no mechanism that this client supports.
     #[error("the server offers neither AUTH PLAIN nor AUTH LOGIN")]
     LoginNotOffered,
     /// The server rejected the login.
     #[error("the server refused the login: {0}")]
     LoginRefused(PeerReply),
-    /// The input is not a valid reply, or no reply was awaited.
+    /// The input is not a valid reply, or no reply was expected.
     #[error(transparent)]
     Reply(#[from] ReplyError),
 }
@@ -79,7 +79,7 @@ pub enum Step {
 /// The server's replies to a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TransactionReplies {
-    /// One entry per recipient of the transaction, in its order.
+    /// One entry per recipient, in the order of the transaction's recipients.
     pub recipients: Vec<RecipientReply>,
 }
 
@@ -116,7 +116,8 @@ enum Awaited {
     Mail,
     Rcpt(usize),
     Data,
-    /// End of the message. LMTP gets one reply per accepted recipient: the value is its index.
+    /// The end of the message. An LMTP server sends one reply per accepted recipient; the value is the index
+    /// of that recipient.
     End(Option<usize>),
     Quit,
 }
@@ -155,7 +156,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Starts on a new connection. `tls`: whether it already uses TLS.
+    /// Starts the client on a new connection. `tls` says whether the connection already uses TLS.
     pub fn open(config: ClientConfig, tls: bool) -> Self {
         Self {
             config,
@@ -208,7 +209,8 @@ impl Client {
         self.replies
     }
 
-    /// Returns the timeout for the next awaited reply, until it is complete (RFC 5321 §4.5.3.2).
+    /// Returns the time within which the next expected reply must have arrived completely (RFC 5321
+    /// §4.5.3.2).
     pub fn reply_timeout(&self) -> Duration {
         match self.awaited.front() {
             Some(Awaited::Data) => OUTBOUND_DATA_INIT_TIMEOUT,
@@ -267,7 +269,7 @@ impl Client {
         self.encoder.encode(piece, out);
     }
 
-    /// Appends the final dot. If the connection fails after it was sent, the server may or may not have
+    /// Appends the final dot. If the connection fails after the dot was sent, the server may or may not have
     /// accepted the message.
     pub fn end_body(&mut self, out: &mut Vec<u8>) {
         self.encoder.finish(out);
@@ -313,7 +315,8 @@ impl Client {
         }
     }
 
-    /// Handles a reply that no command awaits: a closing server sends 421 unprompted.
+    /// Handles a reply that does not belong to any command, such as the 421 that a server sends before it
+    /// closes the connection.
     fn unsolicited_reply(&mut self, reply: PeerReply) -> ClientError {
         self.state = State::Closed;
         match reply.code {

@@ -15,7 +15,7 @@ pub struct OutgoingTransaction {
     pub body: BodyKind,
     /// Whether the message itself requires SMTPUTF8.
     pub smtp_utf8: bool,
-    /// What the sender asks of TLS.
+    /// The sender's requirement for TLS.
     pub sender_tls: SenderTls,
     /// RET: how much of the message a DSN returns.
     pub return_content: Option<DsnReturn>,

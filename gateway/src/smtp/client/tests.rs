@@ -188,7 +188,7 @@ fn client_logs_in_by_plain_or_login() {
     assert_eq!(log_in("word", &old), (done, None));
     let named = ["220 hi", "250-x", "250 AUTH LOGIN", "334 VXNlcm5hbWU6", "334 UGFzc3dvcmQ6", "235 in"];
     assert_eq!(log_in("word", &named).0, "AUTH LOGIN\r\ndXM=\r\nd29yZA==\r\nQUIT\r\n");
-    // A command line has at most 512 octets: the response follows in a line of its own.
+    // A command line has at most 512 octets, so the response is sent in a line of its own.
     let long = ["220 hi", "250-x", "250 AUTH PLAIN", "334 ", "235 in"];
     let (sent, _) = log_in(&"x".repeat(400), &long);
     assert!(sent.starts_with("AUTH PLAIN\r\nAHVzAHh4") && sent.ends_with("eHg=\r\nQUIT\r\n"), "{sent}");

@@ -30,7 +30,7 @@ impl<A> Session<A> {
         match () {
             () if self.config.role != Role::Submission => Some(replies::NOT_IMPLEMENTED),
             () if self.channel == ChannelSecurity::Plain => Some(replies::ENCRYPTION_FIRST),
-            // Some devices send HELO and log in all the same.
+            // Some devices log in after HELO instead of EHLO, so either greeting is accepted.
             () if self.client_helo.is_none() => Some(replies::HELLO_FIRST),
             () if self.logged_in => Some(replies::ALREADY_LOGGED_IN),
             () if self.transaction.is_some() => Some(replies::NOT_AMID_MAIL),

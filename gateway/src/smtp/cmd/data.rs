@@ -38,8 +38,8 @@ impl<A> Session<A> {
                 super::super::codec::EnhancedCode(5, 5, 1),
                 "No valid recipients",
             )),
-            // Not counted as an error: a pipelining client sends DATA even if all its recipients were
-            // rejected.
+            // This is not counted as an error, because a pipelining client sends DATA even if all its
+            // recipients were rejected.
             Role::Mx | Role::Submission => self.reject_uncounted(&replies::NO_RECIPIENTS),
         }
     }
@@ -55,7 +55,8 @@ impl<A> Session<A> {
         match octets {
             Some(octets) => transfer.granted(octets),
             None if first && is_data => {
-                // No message data has arrived yet: the transaction stays open, and the client may retry DATA.
+                // No message data has arrived yet, so the transaction stays open, and the client may retry
+                // DATA.
                 self.transfer = None;
                 self.reply(&replies::NO_MEMORY);
                 return;
@@ -94,8 +95,8 @@ impl<A> Session<A> {
         if self.config.role == Role::Lmtp { recipients.max(1) } else { 1 }
     }
 
-    /// Ends [`Step::AcceptMessage`]: sends the replies, for LMTP one per recipient, in order. The last reply
-    /// is repeated for recipients without one.
+    /// Ends [`Step::AcceptMessage`]: sends the replies. LMTP gets one reply per recipient, in order. If
+    /// `replies` is too short, its last reply is repeated for the remaining recipients.
     pub fn message_answered(&mut self, replies: &[Reply]) {
         self.state = State::Commands;
         for number in 0..std::mem::take(&mut self.replies_due) {

@@ -7,7 +7,7 @@ use super::super::codec::Command;
 use super::super::session::{Session, State, Step, replies};
 
 impl<A> Session<A> {
-    /// Runs a command. `ascii`: whether its line contained only ASCII.
+    /// Runs a command. `ascii` says whether the command line contained only ASCII.
     pub(in crate::smtp) fn command(
         &mut self,
         command: Command,

@@ -19,7 +19,7 @@ impl<A> Session<A> {
             Ok(client_helo) => client_helo.clone(),
             Err(refusal) => return self.reject(&refusal),
         };
-        // RFC 1870 §6.1: the declared size is over the limit. Not counted as a client error.
+        // RFC 1870 §6.1: the declared size is over the limit. This is not counted as a client error.
         let is_too_large =
             parameters.size_octets.is_some_and(|octets| octets > self.config.message_octets as u64);
         let recipients = Vec::new();
@@ -32,7 +32,8 @@ impl<A> Session<A> {
         Some(Step::CheckSender(Box::new(transaction)))
     }
 
-    /// Returns the name that the client gave, or why it may not send MAIL.
+    /// Returns the name from the client's EHLO or HELO. If the client may not send this MAIL command, returns
+    /// the error reply instead.
     fn mail_refusal(&self, parameters: &MailParameters, ascii: bool) -> Result<&Helo, Reply> {
         let hello = self.client_helo.as_ref().ok_or(replies::HELLO_FIRST)?;
         let refusal = match () {
@@ -58,7 +59,7 @@ impl<A> Session<A> {
                 self.transaction = Some(transaction);
                 self.reply(&replies::SENDER_OK);
             }
-            // With 421 the policy ends the session (RFC 5321 §3.8).
+            // A 421 reply from the policy ends the session (RFC 5321 §3.8).
             Err(reply) if reply.code() == 421 => self.close_with(&reply),
             Err(reply) => {
                 self.reject_uncounted(&reply);

@@ -94,7 +94,8 @@ fn without_arguments(arguments: &str, command: Command) -> Result<Command, Synta
 
 /// Parses HELO, EHLO and LHLO; `None` for other commands. Accepts any name without control characters, not
 /// only a domain or address literal: Windows sends the computer's name, such as `MÜLLER-PC`, in its own
-/// charset. Nothing depends on the name. Characters that are not allowed in a Received field become `?`.
+/// charset. The server bases no decision on the name. Characters that are not allowed in a Received field
+/// become `?`.
 fn greeting(line: &[u8]) -> Option<Result<Command, SyntaxError>> {
     let (verb, name) = line.split_at_checked(4)?;
     let command = match verb.to_ascii_uppercase().as_slice() {

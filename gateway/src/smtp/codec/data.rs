@@ -3,8 +3,8 @@
 //! Only `CRLF . CRLF` ends a message, and a leading dot is removed only after CRLF. A bare CR or LF never
 //! counts as a line ending here, not even where it is repaired, so that no other server can find a second
 //! message in the same octets (SMTP smuggling). Octets that no message may contain are repaired or removed
-//! (RFC 7103 §6 and §7.6). Refusing the message would not help, because the users that wait for it cannot
-//! correct the program that wrote it.
+//! (RFC 7103 §6 and §7.6). Refusing the message would not help, because its recipients cannot correct the
+//! program that wrote it.
 
 /// How to treat line endings other than CRLF.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ enum State {
     LineStart,
     /// After a dot at the start of a line; the dot is not yet in the output.
     Dot,
-    /// After such a dot and a CR.
+    /// After a dot at the start of a line, followed by a CR.
     DotCr,
     /// Within a line.
     Text,
@@ -57,7 +57,8 @@ impl DataDecoder {
         Self { dots: false, ..Self::for_data(endings) }
     }
 
-    /// Decodes `input` and appends the result to `message`: at most twice the input's length plus one octet.
+    /// Decodes `input` and appends the result to `message`. The result has at most twice the length of the
+    /// input, plus one octet.
     pub fn decode(&mut self, input: &[u8], message: &mut Vec<u8>) -> Decoded {
         let mut index = 0;
         while let Some(&octet) = input.get(index) {
@@ -71,7 +72,7 @@ impl DataDecoder {
                     index += 1;
                 }
                 (State::DotCr, b'\n') => return Decoded { consumed: index + 1, ended: true },
-                // The dot was only stuffing.
+                // The line continues, so the dot was added by dot stuffing and is dropped.
                 (State::DotCr, _) => self.state = State::Cr,
                 (State::Cr, b'\n') => {
                     message.extend_from_slice(b"\r\n");
@@ -224,7 +225,7 @@ mod tests {
         assert!(message.is_empty());
     }
 
-    /// Tests every combination of line endings around a dot except the valid one.
+    /// Tests every combination of line endings around a dot. Only the valid combination may end the message.
     #[test]
     fn only_crlf_dot_crlf_ends_message() {
         let ends = ["\r\n", "\n", "\r", "\r\r\n", "\n\r", "\r\n\n", "\r\0\n", "\0\n", "\n\n", ""];

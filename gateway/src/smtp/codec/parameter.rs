@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::syntax_error::SyntaxError;
 
-/// Maximum length of ENVID as xtext: 100 octets before encoding (RFC 3461 §4.4), each up to three when
-/// encoded.
+/// Maximum length of ENVID as xtext. ENVID has at most 100 octets before encoding (RFC 3461 §4.4), and each
+/// octet takes up to three when it is encoded.
 const ENVELOPE_ID_OCTETS: usize = 100 * 3;
 /// Maximum length of ORCPT with its address type, in octets (RFC 3461 §4.2).
 const ORIGINAL_RECIPIENT_OCTETS: usize = 500;
@@ -21,14 +21,14 @@ pub enum BodyKind {
     EightBitMime,
 }
 
-/// What the sender asks of TLS on the way to the recipient (RFC 8689).
+/// The sender's requirement for TLS on the way to the recipient (RFC 8689).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum SenderTls {
-    /// Nothing: the recipient's policies apply.
+    /// No requirement. The policies of the recipient's domain apply.
     #[default]
     Unspecified,
-    /// REQUIRETLS: the message may go only to servers that use TLS, prove their name, and support REQUIRETLS
-    /// themselves.
+    /// REQUIRETLS: the message may go only to servers that use TLS, have a valid certificate for their name,
+    /// and support REQUIRETLS themselves.
     Required,
     /// `TLS-Required: No`: delivery matters more than TLS, whatever the recipient's policies say.
     Optional,
@@ -115,7 +115,7 @@ pub fn mail_parameters(text: &str) -> Result<MailParameters, SyntaxError> {
             ("REQUIRETLS", None) => set_once(&mut requires_tls, true)?,
             ("RET", Some(value)) => set_once(&mut parameters.return_content, returned(value)?)?,
             ("ENVID", Some(value)) => set_once(&mut parameters.envelope_id, envelope_id(value)?)?,
-            // AUTH names the original submitter: accepted but not trusted (RFC 4954 §5).
+            // The AUTH parameter names the original submitter. It is accepted but not trusted (RFC 4954 §5).
             ("AUTH", Some(value)) if value == "<>" || is_xtext(value) => set_once(&mut auth, ())?,
             ("SIZE" | "BODY" | "SMTPUTF8" | "REQUIRETLS" | "RET" | "ENVID" | "AUTH", _) => {
                 return Err(SyntaxError::Parameter("value"));

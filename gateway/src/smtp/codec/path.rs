@@ -2,7 +2,7 @@
 //! §4.1.1.3), quoted local parts, address literals, and `<Postmaster>` without a domain.
 //!
 //! Accepts two things beyond the grammar, because real senders use them: spaces before `<`, and dots anywhere
-//! in a local part (written back in quotes).
+//! in a local part (such a local part is quoted when it is written again).
 
 use std::fmt;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ use sterna_storage::types::{Address, DomainName};
 use super::syntax_error::SyntaxError;
 
 /// Maximum length of a local part, in octets. RFC 5321 §4.5.3.1.1 says 64, but asks implementations to avoid
-/// limits: rewritten senders (SRS, VERP) contain another address and need more.
+/// limits. Rewritten sender addresses (SRS, VERP) contain another address, and so need more than 64.
 const LOCAL_PART_OCTETS: usize = 320;
 /// Maximum length of a path with its angle brackets, in octets, without the source route.
 const PATH_OCTETS: usize = LOCAL_PART_OCTETS + 1 + 255 + 2;
@@ -166,7 +166,7 @@ fn is_atext(character: char) -> bool {
         || (!character.is_ascii() && !character.is_control())
 }
 
-/// Parses `<>` or a path at the start of `text`; returns it and the rest.
+/// Parses `<>` or a path at the start of `text`; returns the path and the remaining text.
 pub fn reverse_path(text: &str) -> Result<(ReversePath, &str), SyntaxError> {
     let text = text.trim_start_matches(' ');
     match text.strip_prefix("<>") {
@@ -175,7 +175,7 @@ pub fn reverse_path(text: &str) -> Result<(ReversePath, &str), SyntaxError> {
     }
 }
 
-/// Parses a forward-path at the start of `text`; returns it and the rest.
+/// Parses a forward-path at the start of `text`; returns the path and the remaining text.
 pub fn forward_path(text: &str) -> Result<(ForwardPath, &str), SyntaxError> {
     let text = text.trim_start_matches(' ');
     let (first, rest) = text.split_at(text.find(' ').unwrap_or(text.len()));
@@ -210,7 +210,8 @@ fn without_source_route(text: &str) -> Result<&str, SyntaxError> {
     if route.split(',').all(hop) { Ok(rest) } else { Err(SyntaxError::Path("source route")) }
 }
 
-/// `Mailbox = Local-part "@" ( Domain / address-literal )`; returns it and the rest.
+/// Parses `Mailbox = Local-part "@" ( Domain / address-literal )`; returns the address and the remaining
+/// text.
 fn mailbox(text: &str) -> Result<(SmtpAddress, &str), SyntaxError> {
     let (local, rest) = match text.strip_prefix('"') {
         Some(quoted) => quoted_local_part(quoted)?,
@@ -224,7 +225,7 @@ fn mailbox(text: &str) -> Result<(SmtpAddress, &str), SyntaxError> {
     Ok((SmtpAddress::new(&local, domain)?, rest))
 }
 
-/// `Quoted-string = DQUOTE *QcontentSMTP DQUOTE`, after its first quote.
+/// Parses `Quoted-string = DQUOTE *QcontentSMTP DQUOTE`, starting after the opening quote.
 fn quoted_local_part(text: &str) -> Result<(String, &str), SyntaxError> {
     let mut local = String::new();
     let mut characters = text.char_indices();

@@ -45,10 +45,10 @@ pub struct Config {
     pub mechanisms: Mechanisms,
     /// Networks from which clients may log in without TLS.
     pub trusted_networks: Vec<Network>,
-    /// Timeout for each command; RFC 5321 §4.5.3.2.7 requires at least five minutes,
+    /// Timeout for each command. RFC 5321 §4.5.3.2.7 requires at least five minutes; see
     /// [`COMMAND_TIMEOUT`](crate::limits::COMMAND_TIMEOUT).
     pub command_timeout: std::time::Duration,
-    /// Timeout for sending a reply, while the client reads nothing.
+    /// How long to wait for a client that does not read a reply.
     pub reply_timeout: std::time::Duration,
 }
 
@@ -64,7 +64,8 @@ impl Config {
         }
     }
 
-    /// Returns how to treat line endings other than CRLF. Only CRLF.CRLF ends a message in any case.
+    /// Returns how to treat line endings other than CRLF. Regardless of this setting, only CRLF.CRLF ends a
+    /// message.
     pub(in crate::smtp) fn line_endings(&self) -> LineEndings {
         match self.role {
             Role::Submission => LineEndings::RepairAll,

@@ -66,9 +66,10 @@ pub(in crate::smtp) struct Counts {
     pub(in crate::smtp) errors: u32,
     pub(in crate::smtp) login_failures: u32,
     pub(in crate::smtp) refused_recipients: u32,
-    /// Recipients rejected with 4xx since the last message.
+    /// Number of recipients that were rejected with 4xx since the last message.
     pub(in crate::smtp) surplus_recipients: u32,
-    /// Number of commands since the last message that did not send mail or that came too early.
+    /// Counts the commands that did not contribute to sending mail or that came out of sequence. The count
+    /// starts again after each message.
     pub(in crate::smtp) idle_commands: u32,
 }
 
@@ -86,7 +87,7 @@ pub struct Session<A> {
     pub(in crate::smtp) client_helo: Option<Helo>,
     pub(in crate::smtp) transaction: Option<Box<Transaction<A>>>,
     pub(in crate::smtp) transfer: Option<Box<MessageReceiver>>,
-    /// Number of replies for the message that the policy is checking.
+    /// Number of replies that the client expects for the message that the policy is checking.
     pub(in crate::smtp) replies_due: usize,
     pub(in crate::smtp) counts: Counts,
     refused: Option<Box<RefusedMessage<A>>>,
@@ -143,7 +144,7 @@ impl<A> Session<A> {
         std::mem::take(&mut self.output)
     }
 
-    /// Returns when to time out the current command or message.
+    /// Returns the time at which the current command or message times out.
     pub fn deadline(&self) -> Instant {
         self.transfer.as_ref().map_or(self.deadline, |transfer| match self.state {
             State::Data | State::Chunk { .. } => transfer.deadline(),
@@ -293,15 +294,16 @@ impl<A> Session<A> {
         }
     }
 
-    /// Rejects a command that came too early, without counting an error: commands pipelined after a rejected
-    /// MAIL are correct client behaviour.
+    /// Rejects a command that came out of sequence, without counting an error. A correct client may have
+    /// pipelined such commands after a MAIL that was rejected.
     pub(in crate::smtp) fn reject_uncounted(&mut self, reply: &Reply) -> Option<Step<A>> {
         self.reply(reply);
         self.count_junk_command();
         None
     }
 
-    /// Rejects a recipient. Only 5xx replies count as guessed addresses; 4xx replies count as deferred.
+    /// Rejects a recipient. A 5xx reply counts towards the limit on refused recipients, which stops address
+    /// guessing. A 4xx reply counts towards the limit on deferred recipients.
     pub(in crate::smtp) fn refuse_recipient(&mut self, reply: &Reply) {
         if reply.code() < 500 {
             return self.defer_recipient(reply);

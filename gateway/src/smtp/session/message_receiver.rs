@@ -17,12 +17,13 @@ pub(crate) struct MessageReceiver {
     pub(crate) message: Vec<u8>,
     /// Memory reserved for the message, in octets; `message` never exceeds it.
     pub(crate) granted_octets: usize,
-    /// Reply to send at the end; if set, the rest of the message is read and dropped.
+    /// Error reply to send at the end of the message. If it is set, the rest of the message is read and
+    /// dropped.
     pub(crate) refusal: Option<Reply>,
     received_octets: u64,
     last_block: Instant,
     /// Deadline that enforces the minimum transfer rate. Each received octet extends it, but never to more
-    /// than [`MESSAGE_TIMEOUT`] from now, so a fast start cannot make up for a slow rest.
+    /// than [`MESSAGE_TIMEOUT`] from now, so a client cannot start fast and then send slowly.
     rate_deadline: Instant,
     limit_octets: usize,
 }
@@ -61,7 +62,7 @@ impl MessageReceiver {
         first.min(self.limit_octets) + MESSAGE_MEMORY_SLACK_OCTETS
     }
 
-    /// Continues with `octets` reserved in total.
+    /// Continues after the reservation has grown to `octets` in total.
     pub(crate) fn granted(&mut self, octets: usize) {
         self.granted_octets = octets;
         let length = self.message.len();
@@ -119,12 +120,13 @@ impl MessageReceiver {
         self.rate_deadline = (self.rate_deadline + fair).min(now + MESSAGE_TIMEOUT);
     }
 
-    /// Returns when to time out a client that has stalled or is too slow (RFC 5321 §4.5.3.2.5).
+    /// Returns the time at which a stalled or slow client times out (RFC 5321 §4.5.3.2.5).
     pub(crate) fn deadline(&self) -> Instant {
         (self.last_block + MESSAGE_BLOCK_TIMEOUT).min(self.rate_deadline)
     }
 
-    /// Returns how many more octets to read, whether they are kept or dropped.
+    /// Returns how many more octets the session will read at most, including octets that it drops because the
+    /// message is too large.
     pub(crate) fn readable_octets(&self) -> usize {
         let max = (self.limit_octets as u64).saturating_mul(OVERSIZE_READ_FACTOR);
         usize::try_from(max.saturating_sub(self.received_octets)).unwrap_or(usize::MAX)

@@ -28,7 +28,7 @@ pub struct Transaction<A> {
 }
 
 impl<A> Transaction<A> {
-    /// Returns the addresses of the recipients, without the postmaster.
+    /// Returns the addresses of the recipients. `<Postmaster>` without a domain is left out.
     pub fn recipient_mailboxes(&self) -> Vec<SmtpAddress> {
         let mailbox = |recipient: &AcceptedRcpt<A>| match &recipient.path {
             ForwardPath::Postmaster => None,
@@ -83,7 +83,7 @@ pub struct ReceivedMessage<A> {
 /// A message that the session has refused without asking the policy.
 #[derive(Debug)]
 pub struct RefusedMessage<A> {
-    /// Its transaction; without recipients if MAIL was refused.
+    /// The message's transaction. It has no recipients if MAIL was refused.
     pub transaction: Transaction<A>,
     /// The reply.
     pub reply: Reply,

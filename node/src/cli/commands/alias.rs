@@ -97,8 +97,8 @@ impl ApiCommands {
         if targets.is_empty() || is_same {
             return Ok(false);
         }
-        // The account may have replaced the alias since an earlier import, and must not stop receiving its
-        // mail.
+        // Since an earlier import, an account may have been created in place of the alias. That account must
+        // not stop receiving its mail.
         if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
             bail!(
                 "{address} is an account in use: `sterna account set` lets it forward its mail without a copy"

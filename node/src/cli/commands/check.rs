@@ -10,8 +10,8 @@ use crate::cli::file_checks::{self, FileFindings};
 use crate::cli::output::Output;
 use crate::config::Config;
 
-/// Prints warnings about the configuration, which is valid at this point, and about the files that it names. Fails if
-/// the server could not use such a file.
+/// Prints warnings about the configuration and about the files that it names. The configuration itself has
+/// already been validated. Fails if the server could not use one of the files.
 pub(in crate::cli) fn run(
     place: &GlobalOptions,
     config: &Config,

@@ -127,7 +127,7 @@ impl ApiCommands {
                 let result = self.client.call(Method::POST, &path, None::<&()>).await?;
                 self.changed(&format!("Node {node} is the leader now."), &result)
             }
-            // These run without a server: see `cli::run`.
+            // These subcommands run without a server; see `cli::run`.
             ClusterCommand::Init
             | ClusterCommand::Join { .. }
             | ClusterCommand::Key

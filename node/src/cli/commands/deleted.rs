@@ -48,8 +48,8 @@ impl ApiCommands {
         Ok(self.output.table(&messages, MESSAGE_COLUMNS)?)
     }
 
-    /// Returns the mailboxes that have deleted messages: all of them, or those called `name`. Several can
-    /// have the same name, because the name of a deleted mailbox can be used again.
+    /// Returns the mailboxes that have deleted messages: all of them, or those called `name`. Several
+    /// mailboxes can have the same name, because the name of a deleted mailbox can be used again.
     async fn with_deleted_mail(
         &self,
         address: &Address,

@@ -50,7 +50,8 @@ struct Diff {
 }
 
 impl ApiCommands {
-    /// Shows how the zone differs from the records of the domain, and changes it after a confirmation.
+    /// Shows how the zone differs from the records that the domain needs, and updates the zone after a
+    /// confirmation.
     pub(in crate::cli) async fn publish(&self, config: &Config, given: &PublishArgs) -> anyhow::Result<()> {
         let updater = updater(config, given)?;
         let wanted = self.client.get(&format!("{}/dns", at_domain(&given.name))).await?;

@@ -57,7 +57,7 @@ impl ApiCommands {
         self.say_lines(&findings, true)
     }
 
-    /// Checks the domains in `names`, or all domains if it is empty, as well as their mail hosts and the
+    /// Checks the domains in `names`, or all domains if `names` is empty, as well as their mail hosts and the
     /// server. The checks of domains and hosts run on this machine.
     async fn check_now(&self, config: &Config, names: &[DomainName]) -> anyhow::Result<Vec<Finding>> {
         let names = match names.is_empty() {
@@ -108,14 +108,14 @@ impl ApiCommands {
 
     async fn accepted_ids(&self) -> anyhow::Result<HashSet<String>> {
         let accepted = match self.client.list_all(ACCEPTED).await {
-            // An earlier release lacks the route.
+            // A server of an earlier release does not have this API route.
             Err(error) if Refusal::is(&error, "not_found") => Vec::new(),
             listed => listed?,
         };
         Ok(accepted.iter().filter_map(|one| one["id"].as_str()).map(str::to_owned).collect())
     }
 
-    /// Returns the stored findings about the domains in `names`, or all findings if it is empty.
+    /// Returns the stored findings about the domains in `names`, or all findings if `names` is empty.
     async fn last_findings(&self, names: &[DomainName]) -> anyhow::Result<Vec<Value>> {
         let mut subjects = self.client.list_all("/checks/last/findings").await?;
         subjects.retain(|one| names.is_empty() || names.iter().any(|name| one["subject"] == name.as_str()));

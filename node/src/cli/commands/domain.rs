@@ -86,7 +86,7 @@ impl ApiCommands {
         }
     }
 
-    /// Creates a domain. `recipients` is a file with its recipients, if it relays its mail.
+    /// Creates a domain. For a relay domain, `recipients` is a file that lists the domain's recipients.
     async fn add_domain(&self, new: &NewDomainView, recipients: Option<&Path>) -> anyhow::Result<()> {
         let name = &new.name;
         let recipients = recipients.map(|file| self.read_recipients(name, file)).transpose()?;

@@ -86,7 +86,8 @@ impl ApiCommands {
         }
     }
 
-    /// Adds or removes members, in as many requests as necessary. Returns how many have changed.
+    /// Adds or removes members, in as many requests as necessary. Returns how many members were added or
+    /// removed.
     async fn change_members(
         &self,
         group: &Address,

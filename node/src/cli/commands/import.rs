@@ -44,14 +44,15 @@ impl ImportBatch {
         Ok(())
     }
 
-    /// Returns whether one more line could exceed the size of a request.
+    /// Returns whether one more line could exceed the size limit of a request.
     fn is_full(&self) -> bool {
         self.accounts.len() == ACCOUNTS_BATCH || self.octets > limits::ADMIN_REQUEST_OCTETS / 2
     }
 }
 
 impl ApiCommands {
-    /// Imports a file (`-`: standard input) to its end. Reports invalid lines and creates the other accounts.
+    /// Imports a whole file; `-` means standard input. Reports invalid lines, and creates the accounts of the
+    /// valid lines.
     pub(in crate::cli) async fn import(&self, file: &Path, domain: Option<DomainName>) -> anyhow::Result<()> {
         // Hashes the passwords that the file contains in plain text.
         let passwords = PasswordPool::new(HashCost::default(), 1)?;

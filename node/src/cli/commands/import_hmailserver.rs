@@ -1,4 +1,5 @@
-//! `sterna import hmailserver`: first the directory, then rules and mail of each account, then the public folders.
+//! `sterna import hmailserver`: imports first the domains and accounts, then the rules and mail of each
+//! account, then the public folders.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -15,7 +16,7 @@ use crate::cli::mail_import::{ImportOptions, Totals, copy};
 use crate::mail_sources::hmailserver::backup::{Backup, Folder};
 use crate::mail_sources::hmailserver::{self, DataFolder, HMailAccount};
 
-/// The results for accounts so far.
+/// The results of the accounts that were imported so far.
 struct Results<'a> {
     commands: &'a ApiCommands,
     dry_run: bool,

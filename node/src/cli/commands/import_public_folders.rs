@@ -94,9 +94,10 @@ impl ApiCommands {
     }
 }
 
-/// Returns the access control entries to set on a folder, in order. The first change of a folder copies the
-/// list of its parent, so entries that the import has set on the parent are removed again unless they are
-/// wanted. Other entries stay, because they were made on this server.
+/// Returns the access control entries to set on a folder, in order. When a folder's list is first changed,
+/// the folder gets a copy of its parent's list. Entries that the import has set on the parent are therefore
+/// removed from the folder again, unless they are wanted there too. Other entries stay, because they were
+/// made on this server.
 fn changes(
     stored: Option<&Entries>,
     inherited: Option<&Entries>,

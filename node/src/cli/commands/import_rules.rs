@@ -1,4 +1,5 @@
-//! Stores the rules of an account of hMailServer as a mail filter script, without replacing anything that a user wrote.
+//! Stores the rules of an hMailServer account as a mail filter script, without replacing anything that a user
+//! wrote.
 
 use hyper::Method;
 use serde::Deserialize as _;
@@ -73,8 +74,8 @@ impl ApiCommands {
         Ok(warnings)
     }
 
-    /// Stores the script, and activates it if it is new. Returns a warning if the imported rules do not
-    /// filter the account's mail.
+    /// Stores the script. Activates it if it is new, needs no review, and no other script is active. Returns
+    /// a warning if the stored script is kept instead, or if another script stays active.
     async fn store_rules(
         &self,
         path: &str,

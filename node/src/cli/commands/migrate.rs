@@ -35,7 +35,7 @@ pub(in crate::cli) async fn run(
     let new = Config::load(to)?;
     let begun = Instant::now();
     let view = Mutex::new(View { bar: Bar::new(), stage: None });
-    // An error is ignored: there is no other place to report it.
+    // An error is ignored, because there is no other place to report it.
     let watcher = |sight| drop(view.lock().show(sight));
     let journey = Migration { old, new: &new, new_file: to.display().to_string(), precopy: migrating.ahead };
     let arrival = journey.run(&watcher).await;
@@ -119,8 +119,8 @@ impl View {
     }
 }
 
-/// Returns the completed amount with the total, and the text beside the bar. `seconds` is the time since the
-/// stage began.
+/// Returns the values for the progress bar (completed amount and total), and the text to show beside it.
+/// `seconds` is the time since the stage began.
 fn words(sight: MigrationProgress, seconds: f64) -> (Option<(u64, u64)>, String) {
     let rate = |count: u64| Octets((count as f64 / seconds) as u64);
     match sight {

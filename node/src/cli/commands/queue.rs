@@ -27,7 +27,7 @@ pub(super) const QUEUE_COLUMNS: &[Column] = &[
     }),
 ];
 
-/// An action: its name in the API, and what the command line says afterwards.
+/// An action on queued messages: its name in the API, and the text that is printed after it succeeds.
 type Action = (&'static str, &'static str);
 
 impl ApiCommands {

@@ -76,7 +76,7 @@ pub(in crate::cli) async fn promote(
     Ok(())
 }
 
-/// Says which messages would lack their bodies.
+/// Returns a text that describes the messages that would have no body after a promotion.
 fn missing_text(missing: &MissingBodies) -> String {
     let MissingBodies { objects, missing_objects, messages, queued, oldest, newest } = missing;
     let (Some(oldest), Some(newest)) = (oldest, newest) else {

@@ -81,7 +81,7 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
             0 => Finding::new(STANDBY, "messages without bodies", State::Ok, "none"),
             missing => {
                 let text = format!("{missing}: their bodies are only in the primary region");
-                // The body of a new message is copied only after some seconds, so a short lag is not a
+                // It takes a few seconds until the body of a new message is copied, so a short lag is not a
                 // problem.
                 let is_new =
                     drill.bodies_age_seconds.is_some_and(|age| age < STANDBY_COPY_AGE_ALARM.as_secs());

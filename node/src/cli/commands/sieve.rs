@@ -39,7 +39,7 @@ fn read(file: &Path) -> anyhow::Result<String> {
     fs::read_to_string(file).with_context(|| format!("reading {}", file.display()))
 }
 
-/// Checks a script.
+/// Checks the syntax of a script in a file.
 pub(in crate::cli) fn check(file: &Path, output: &Output) -> anyhow::Result<()> {
     Script::parse(&read(file)?).map_err(|error| anyhow!("{}: {error}", file.display()))?;
     Ok(output.say("The script is valid.")?)

@@ -17,7 +17,7 @@ const COLUMNS: &[Column] = &[
     ("REASON", |item| reason(last_step(item))),
 ];
 
-/// Details that explain a step, the most important one first.
+/// Names of the details that explain a step, the most important one first.
 const REASONS: [&str; 5] = ["reply", "folder", "error", "reason", "host"];
 
 impl ApiCommands {
@@ -42,7 +42,7 @@ impl ApiCommands {
         Ok(self.output.table(&items, COLUMNS)?)
     }
 
-    /// Reads at most `limit` items of a list that begins with the newest.
+    /// Reads at most `limit` items of a list that is sorted newest first.
     pub(in crate::cli) async fn newest(
         &self,
         path: &str,

@@ -1,10 +1,10 @@
-//! One account of a file, and how its address and password are written there.
+//! One account in an import file, and the parsing of its address and password fields.
 
 use sterna_storage::types::{DomainName, Secret};
 
 use crate::http::types::{ImportedAccountView, TypedAddress};
 
-/// An account of a file.
+/// An account in an import file.
 pub(in crate::cli) struct AccountLine {
     pub(in crate::cli) number: u64,
     /// The account, or why its line is invalid.

@@ -25,7 +25,7 @@ const COLUMNS: &[&[&str]] = &[
 
 type Lines<'a> = Box<dyn Iterator<Item = anyhow::Result<AccountLine>> + 'a>;
 
-/// The accounts of a file.
+/// The accounts in an import file.
 pub(in crate::cli) struct AccountFile<'a> {
     pub(in crate::cli) lines: Lines<'a>,
     /// Names of columns that are not read.
@@ -50,7 +50,7 @@ pub(in crate::cli) fn read<'a>(
     Ok(AccountFile { lines, ignored_columns: Vec::new() })
 }
 
-/// Whether the line begins with a login name and a colon.
+/// Returns whether the line begins with a login name and a colon.
 fn is_passwd(line: &str) -> bool {
     let is_name = |name: &str| !name.contains([',', ';', '\t', ' ']);
     line.starts_with('#') || line.split_once(':').is_some_and(|(name, _)| is_name(name))
@@ -63,7 +63,7 @@ pub(super) fn first_line(input: &mut impl BufRead) -> io::Result<String> {
     Ok(text.split_inclusive('\n').find(|line| !line.trim().is_empty()).unwrap_or_default().to_owned())
 }
 
-/// Lines of limited length.
+/// Reads JSON objects, one per line. The length of a line is limited.
 struct JsonLines<R> {
     input: R,
     number: u64,

@@ -1,5 +1,4 @@
-//! Files with aliases: a JSON object on each line, a table, or a map of Postfix such as
-//! `/etc/postfix/virtual`.
+//! Files with aliases: a JSON object on each line, a table, or a Postfix map such as `/etc/postfix/virtual`.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -18,7 +17,7 @@ const COLUMNS: &[&[&str]] = &[
     &["active", "enabled"],
 ];
 
-/// An alias of a file, with the number of its first line.
+/// An alias in an import file, with the number of its first line.
 pub(in crate::cli) struct AliasLine {
     pub(in crate::cli) number: u64,
     /// The alias, or why its line is invalid.
@@ -64,7 +63,7 @@ fn table(text: &str, first: &str) -> anyhow::Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// Reads `alias targets`. A line that begins with white space continues the one before it.
+/// Reads lines of the form `alias targets`. A line that begins with white space continues the previous line.
 fn postfix_map(text: &str) -> Vec<Entry> {
     let mut entries: Vec<Entry> = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {

@@ -20,12 +20,12 @@ pub(super) fn is_ldif(first: &str) -> bool {
     ["dn:", "version:", "# extended LDIF"].iter().any(|start| first.starts_with(start))
 }
 
-/// The accounts of a file.
+/// The accounts in an LDIF file.
 pub(super) struct LdifAccounts<R> {
     input: R,
-    /// Lines read so far.
+    /// Number of lines read so far.
     number: u64,
-    /// Completes names without a domain.
+    /// The domain that is added to names without a domain.
     domain: Option<DomainName>,
 }
 
@@ -64,7 +64,8 @@ impl<R: BufRead> LdifAccounts<R> {
         }
     }
 
-    /// Returns the next line without its line ending. A line that is too long, such as a photo, is truncated.
+    /// Returns the next line without its line ending. A line that is too long, such as one that contains a
+    /// photo, is truncated.
     fn next_line(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.number += 1;
         let (mut line, most) = (Vec::new(), limits::IMPORT_LINE_OCTETS as u64);
@@ -105,7 +106,8 @@ fn attribute_of(line: &[u8]) -> Option<&'static str> {
     ATTRIBUTES.into_iter().find(|wanted| wanted.as_bytes().eq_ignore_ascii_case(name))
 }
 
-/// Returns the value after the name: `: text`, or `:: ` and base64.
+/// Returns the value of an attribute. In the file, the attribute's name is followed either by `:` and text,
+/// or by `::` and base64.
 fn value(entry: &Entry, name: &str) -> Option<String> {
     let value = entry.get(name)?;
     let octets = match value.strip_prefix(b"::") {
@@ -115,7 +117,8 @@ fn value(entry: &Entry, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&octets).into_owned()).filter(|text| !text.is_empty())
 }
 
-/// Returns the account of an entry. `None` if it has no address, such as a group or a folder.
+/// Returns the account of an entry. Returns `None` if the entry has no address, as with a group or a
+/// container.
 fn account(number: u64, entry: &Entry, domain: Option<&DomainName>) -> Option<AccountLine> {
     let address = value(entry, "mail").or_else(|| value(entry, "userprincipalname"));
     let address = address.or_else(|| value(entry, "uid").filter(|_| domain.is_some()))?;

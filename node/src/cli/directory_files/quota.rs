@@ -1,8 +1,8 @@
-//! Sizes in files: numbers of octets as spreadsheets write them, and texts such as `5 GB`.
+//! Parses quotas in import files: numbers of octets as spreadsheets write them, and texts such as `5 GB`.
 
 use crate::cli::byte_size::Octets;
 
-/// Parses a size. 0 and less mean no limit, as in other mail servers.
+/// Parses a size. Zero or a negative number means no limit, as in other mail servers.
 pub(super) fn parse(text: &str) -> Result<Option<u64>, String> {
     let text = text.trim();
     if text.is_empty() || text == "-1" {

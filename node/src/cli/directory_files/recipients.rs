@@ -1,4 +1,4 @@
-//! Files with recipients: an address on each line, a map of Postfix, or addresses that Exchange has exported.
+//! Files with recipients: an address on each line, a Postfix map, or addresses that Exchange has exported.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -12,7 +12,7 @@ use crate::http::types::TypedAddress;
 /// The recipients of one domain.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::cli) struct RecipientFile {
-    /// Their addresses in lower case.
+    /// The recipients' addresses, in lower case.
     pub(in crate::cli) addresses: BTreeSet<String>,
     /// Number of addresses in other domains.
     pub(in crate::cli) elsewhere: usize,

@@ -14,8 +14,8 @@ pub(super) struct Table<R: Read> {
     /// For each column of the file, its index in the list of wanted columns.
     columns: Vec<Option<usize>>,
     count: usize,
-    /// Correction of line numbers: 1 if lines end in CR LF, because the parser counts the LF of a line only
-    /// when it has begun the next line.
+    /// Correction to add to line numbers. It is 1 if lines end in CRLF, because the parser counts the LF of a
+    /// line only when it has begun the next line.
     uncounted_lines: u64,
 }
 
@@ -27,8 +27,8 @@ pub(super) struct Row {
 
 impl<R: Read> Table<R> {
     /// Finds the header. `first` is a line of the file, from which the separator is detected. `wanted` lists
-    /// the accepted names of each column; its first column is required. Also returns the names of the columns
-    /// that are not wanted.
+    /// the accepted names of each column. The first column in `wanted` is required. Also returns the names of
+    /// the columns that are not wanted.
     pub(super) fn open(input: R, first: &str, wanted: &[&[&str]]) -> anyhow::Result<(Self, Vec<String>)> {
         let count = |separator: &u8| first.bytes().filter(|octet| octet == separator).count();
         let delimiter =

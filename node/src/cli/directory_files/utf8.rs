@@ -14,7 +14,7 @@ pub(in crate::cli) struct Utf8Reader<R> {
     input: R,
     /// `None` for input that needs no conversion.
     decoder: Option<Decoder>,
-    /// Octets that were read and not converted.
+    /// Octets that were read but not yet converted.
     raw: Vec<u8>,
     /// Octets to be returned, from `position` on.
     ready: Vec<u8>,

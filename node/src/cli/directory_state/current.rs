@@ -1,4 +1,4 @@
-//! The state of a running server, read through the API.
+//! Reads the current directory of domains and accounts from a running server, through the API.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::model::{AccountState, DirectoryState, DomainState, GroupState, Settin
 use crate::cli::api_client::{Client, percent_encode};
 use crate::http::types::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress};
 
-/// Reads all domains, or only some.
+/// Reads all domains, or only the given ones.
 pub(super) async fn current(
     client: &Client,
     only: Option<&BTreeSet<DomainName>>,

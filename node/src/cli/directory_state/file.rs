@@ -1,4 +1,5 @@
-//! Reads and writes the file: TOML, or JSON as other programs write it.
+//! Reads and writes the file that describes the directory of domains and accounts. The file is TOML; JSON,
+//! which other programs write, is accepted too.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use super::model::{AccountState, DirectoryState, DomainState, GroupState};
 use crate::cli::commands::import::open;
 use crate::cli::directory_files::utf8::read_text;
 
-/// Reads files, which together describe one directory.
+/// Reads several files that together describe one directory of domains and accounts.
 pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DirectoryState> {
     let mut all = DirectoryState::default();
     for file in files {
@@ -64,7 +65,7 @@ fn read_one(file: &Path) -> anyhow::Result<DirectoryState> {
     Ok(state)
 }
 
-/// Returns the text of the file for a directory. Fields that have their default value are left out.
+/// Returns the text of the file that describes `state`. Fields that have their default value are left out.
 pub(super) fn write(state: &DirectoryState) -> anyhow::Result<String> {
     let mut all = fields(state)?;
     strip(&mut all, "domains", &DomainState::default())?;
@@ -78,7 +79,7 @@ pub(super) fn write(state: &DirectoryState) -> anyhow::Result<String> {
     Ok(toml::to_string_pretty(&all)?)
 }
 
-/// Returns the fields of a part of the state as the API names them.
+/// Returns the fields of one object in the state, under the names that the API uses.
 pub(super) fn fields(state: &impl Serialize) -> anyhow::Result<Map<String, Value>> {
     match serde_json::to_value(state)? {
         Value::Object(fields) => Ok(fields),
@@ -92,8 +93,8 @@ fn strip(all: &mut Map<String, Value>, table: &str, default: &impl Serialize) ->
     let entries = all.get_mut(table).and_then(Value::as_object_mut);
     for entry in entries.into_iter().flat_map(Map::values_mut).filter_map(Value::as_object_mut) {
         entry.retain(|name, value| default.get(name) != Some(value));
-        // `trash_days` is the only field with a default other than null. Its null is written as 0, which
-        // means never.
+        // `trash_days` is the only field with a default other than null. A null value, which means "never
+        // delete", is therefore written as 0.
         if let Some(never) = entry.get_mut("trash_days").filter(|days| days.is_null()) {
             *never = 0.into();
         }

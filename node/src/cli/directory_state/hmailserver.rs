@@ -1,5 +1,6 @@
-//! Adds the domains, accounts, aliases and lists in a backup of hMailServer to the directory. What the backup says
-//! replaces what an earlier import has set; nothing is deleted, and no password changes.
+//! Adds the domains, accounts, aliases and lists in a backup of hMailServer to the directory. Values from the
+//! backup replace the values that an earlier import has set. Nothing is deleted, and no existing password is
+//! changed.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -41,10 +42,10 @@ impl ApiCommands {
     }
 }
 
-/// The directory while the backup is added to it.
+/// The directory of domains and accounts while the backup is being merged into it.
 struct Merge {
     state: DirectoryState,
-    /// `None` in a dry run, which only shows that a password is set.
+    /// Hashes passwords. `None` in a dry run, which only shows that a password would be set.
     passwords: Option<PasswordPool>,
     warnings: Vec<String>,
 }
@@ -74,7 +75,7 @@ impl Merge {
                 self.state.aliases.insert(address, BTreeSet::from([target]));
             }
         }
-        // Lists of hMailServer have no owners.
+        // Distribution lists in hMailServer have no owners.
         let owner =
             domain.accounts.iter().find(|account| account.is_administrator).or(domain.accounts.first());
         let owner = owner.map_or_else(|| format!("postmaster@{name}"), |account| account.address.clone());

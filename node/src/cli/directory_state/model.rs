@@ -1,5 +1,5 @@
-//! The content of the file. Fields are named as in the API. An absent field has its default value, so that a
-//! file describes a domain or account completely.
+//! The content of the file that `sterna apply` reads. Fields are named as in the API. An absent field has its
+//! default value, so that a file describes a domain or account completely.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use sterna_storage::types::DomainName;
 use crate::cli::byte_size::Octets;
 use crate::http::types::{RelayTarget, RoleView, TypedAddress};
 
-/// The directory, or a part of it.
+/// The directory of domains and accounts, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct DirectoryState {
     pub(super) settings: Option<SettingsState>,
     pub(super) domains: BTreeMap<DomainName, DomainState>,
-    /// The domain that each alias refers to.
+    /// The domain that each domain alias refers to.
     pub(super) domain_aliases: BTreeMap<DomainName, DomainName>,
     pub(super) accounts: BTreeMap<TypedAddress, AccountState>,
     /// The targets of each alias.
@@ -96,7 +96,8 @@ pub(super) struct AccountState {
     pub(super) recipients_per_day: Option<u32>,
     pub(super) shared: bool,
     pub(super) role: Role,
-    /// Used only when the account is created. After that, the user manages the password.
+    /// The hash of the initial password. It is used only when the account is created. After that, the user
+    /// manages the password.
     pub(super) password_hash: Option<String>,
 }
 
@@ -143,7 +144,8 @@ pub(super) struct GroupState {
     pub(super) name: String,
     pub(super) list: bool,
     pub(super) owners: BTreeSet<TypedAddress>,
-    /// The default is the same as for a new group: members for a mailing list, otherwise anyone.
+    /// Which senders may write to the group. The default is the same as for a new group: the members for a
+    /// mailing list, otherwise anyone.
     pub(super) senders: Option<GroupSenders>,
     pub(super) named_senders: BTreeSet<TypedAddress>,
     pub(super) send_as: SendAs,

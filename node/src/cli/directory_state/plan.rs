@@ -1,4 +1,5 @@
-//! The differences between two states, in the order in which they can be applied.
+//! Computes the differences between two states of the directory, as steps in an order in which they can be
+//! applied.
 
 use std::collections::{BTreeMap, BTreeSet};
 

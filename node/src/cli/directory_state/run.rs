@@ -22,7 +22,7 @@ type Request = (Method, String, Value);
 
 /// Results of all steps.
 pub(in crate::cli) struct Applied {
-    /// Each step as JSON, with its error.
+    /// Each step as JSON, with its error if it has failed.
     pub(in crate::cli) shown: Vec<Value>,
     pub(in crate::cli) failed: usize,
     /// Which nodes have applied the last change.
@@ -30,7 +30,7 @@ pub(in crate::cli) struct Applied {
 }
 
 impl ApiCommands {
-    /// Prints the directory as a file.
+    /// Prints the directory of domains and accounts in the format that `sterna apply` reads.
     pub(in crate::cli) async fn export_directory(&self) -> anyhow::Result<()> {
         let state: DirectoryState = current(&self.client, None).await?;
         match self.output.json {
@@ -39,7 +39,7 @@ impl ApiCommands {
         }
     }
 
-    /// Changes the directory to what the files say.
+    /// Changes the directory of domains and accounts so that it matches the files.
     pub(in crate::cli) async fn apply(&self, arguments: ApplyArgs) -> anyhow::Result<()> {
         let wanted = file::read(&arguments.files)?;
         let found = current(&self.client, Some(&domains(&wanted))).await?;

@@ -16,12 +16,12 @@ use crate::http::types::ExportedMessageView;
 /// Maximum number of keywords in a folder. File names encode each keyword as one lower-case letter.
 const KEYWORDS: usize = 26;
 
-/// A folder with the messages that it already has.
+/// A Maildir folder, with the messages that it already contains.
 pub(super) struct MaildirFolder {
     path: PathBuf,
     uid_validity: u32,
     keywords: Vec<String>,
-    /// Highest UID of an earlier export, 0 without one.
+    /// Highest UID that an earlier export has written; 0 if there was no earlier export.
     pub(super) last_uid: u32,
     /// UIDs of the messages of earlier exports.
     pub(super) existing: HashSet<u32>,
@@ -32,7 +32,7 @@ impl MaildirFolder {
     pub(super) fn open(path: PathBuf, uid_validity: u32, is_root: bool) -> anyhow::Result<Self> {
         create_folder(&path)?;
         if !is_root {
-            // Marks a folder of Maildir++.
+            // This file marks the folder as a Maildir++ subfolder.
             File::options()
                 .create(true)
                 .append(true)
@@ -87,7 +87,7 @@ impl MaildirFolder {
         replace(&path, &format!("{head}{next}\n{}", lines.collect::<String>()))
     }
 
-    /// Begins a message, whose text is then written.
+    /// Begins a new message. The caller then writes the text to the returned file.
     pub(super) fn begin(&mut self, message: &ExportedMessageView) -> anyhow::Result<NewFile> {
         let seconds = message.internal_date.as_secs().max(0);
         let unique = format!("{seconds}.U{}V{}.sterna", message.uid, self.uid_validity);
@@ -115,8 +115,8 @@ impl MaildirFolder {
         Ok(letters.into_iter().collect())
     }
 
-    /// Returns the letter of a keyword; `None` if the folder has too many. A new keyword is stored before its
-    /// first use.
+    /// Returns the letter of a keyword; `None` if the folder has too many keywords. A new keyword is stored
+    /// before its first use.
     fn keyword(&mut self, keyword: &str) -> anyhow::Result<Option<char>> {
         let place = match self.keywords.iter().position(|known| known.eq_ignore_ascii_case(keyword)) {
             Some(place) => place,
@@ -183,7 +183,8 @@ impl NewFile {
         })
     }
 
-    /// Begins a message in a folder, which is created if necessary. `None` if the message is there already.
+    /// Begins a message in a folder, and creates the folder if necessary. Returns `None` if the folder
+    /// already contains the message.
     pub(super) fn create(
         folder: &Path,
         unique: &str,
@@ -197,7 +198,7 @@ impl NewFile {
         Self::begin(folder, unique, letters, date).map(Some)
     }
 
-    /// Writes a part of the text, with LF at the end of lines.
+    /// Writes a part of the text, and converts CRLF to LF.
     pub(super) fn write(&mut self, part: &[u8]) -> io::Result<()> {
         if std::mem::take(&mut self.has_return) && !part.starts_with(b"\n") {
             self.file.write_all(b"\r")?;

@@ -13,7 +13,7 @@ use crate::limits;
 pub(super) struct MessageStream {
     body: Incoming,
     pending: BytesMut,
-    /// Octets of the current text that were not returned yet.
+    /// Number of octets of the current message's text that have not been returned yet.
     left: u64,
 }
 

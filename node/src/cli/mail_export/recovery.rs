@@ -1,6 +1,6 @@
 //! `sterna bodies recover`: writes the mail of a bucket into Maildirs. Needs the cluster key, but no
 //! metadata. Without metadata, account names, mailbox names and flags are lost, and some messages that were
-//! deleted shortly before the loss come back.
+//! deleted shortly before the metadata was lost reappear.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -69,8 +69,8 @@ pub(in crate::cli) async fn recover(
             let mut state = state.borrow_mut();
             if let Err(error) = result {
                 state.failed += 1;
-                // An error is ignored: if standard error is closed, the final count of failures has to
-                // suffice.
+                // An error is ignored. If standard error is closed, the failure still shows in the final
+                // count.
                 let _ = output.warn(format!("not recovered: {error:#}"));
             }
             let _ = output.progress("messages", state.written);
@@ -140,7 +140,7 @@ fn places(owners: &[Owner]) -> Vec<(String, PathBuf)> {
     places
 }
 
-/// Returns the authors' and recipients' addresses in a message.
+/// Returns the addresses in the From, To and Cc fields of a message.
 fn addresses(beginning: &[u8]) -> Vec<String> {
     let section = &beginning[..header::length(beginning)];
     let has_addresses = |field: &header::Field<'_>| ["From", "To", "Cc"].iter().any(|name| field.is(name));

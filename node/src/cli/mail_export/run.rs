@@ -23,7 +23,7 @@ use crate::mail_sources::maildir::maildir_name;
 struct Totals {
     exported: u64,
     existed: u64,
-    /// Mailbox, UID and reason.
+    /// The mailbox, UID and error of each message that could not be exported.
     failed: Vec<Value>,
 }
 

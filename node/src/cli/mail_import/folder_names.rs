@@ -1,5 +1,5 @@
-//! Chooses the mailbox for each folder of the source. Folders for sent mail, drafts and the like go to the
-//! mailbox with that use, whatever their name.
+//! Chooses the mailbox for each folder of the source. A special-use folder, such as the one for sent mail or
+//! drafts, goes to the mailbox with the same special use, whatever the folder's name.
 
 use sterna_storage::limits::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 use sterna_storage::mailstore::MailboxName;
@@ -55,7 +55,7 @@ pub(in crate::cli) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]
     folders.iter().map(name).collect()
 }
 
-/// Joins the levels. Replaces what a mailbox name cannot contain by `_`.
+/// Joins the levels into a mailbox name. Characters that a mailbox name cannot contain become `_`.
 fn valid_name<'a>(levels: impl Iterator<Item = &'a str>) -> MailboxName {
     let levels: Vec<String> = levels.take(MAILBOX_NAME_LEVELS).map(|level| level.replace('/', "_")).collect();
     if let Ok(name) = levels.join("/").parse() {

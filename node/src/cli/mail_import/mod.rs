@@ -1,4 +1,4 @@
-//! `sterna import`: takes over mail from a source, without copying anything twice.
+//! `sterna import`: imports mail from a source, without copying anything twice.
 //!
 //! Reading order: `folder_names` (the mailbox for each folder), `target` (the account, through the admin
 //! API), `pending` (which messages are new), `run` (the import itself).

@@ -2,8 +2,9 @@
 //!
 //! Each copy of a message has an id, which is a hash of its mailbox, its text, and the number of earlier
 //! messages with the same text. So a message has the same id whether it comes from a file or by IMAP, and
-//! even after the source has renumbered all messages, while real duplicates are kept. The id that the source
-//! gives to a message is stored too, so that a later import can skip the message without reading its text.
+//! even after the source has renumbered all messages. Real duplicates in a folder get different ids, so all
+//! of them are imported. The id that the source gives to a message is stored too, so that a later import can
+//! skip the message without reading its text.
 
 use std::collections::HashMap;
 
@@ -35,7 +36,7 @@ pub(super) struct Pending {
     occurrences: Occurrences,
 }
 
-/// Ids of a copy.
+/// The import ids of one copy of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct CopyIds {
     pub(super) copy: ImportId,

@@ -21,15 +21,16 @@ use crate::mail_sources::source::{ListedMessage, MailSource, SourceFolder, Sourc
 #[derive(Debug, Clone)]
 pub(in crate::cli) struct ImportOptions {
     pub(in crate::cli) account: Address,
-    /// Folders to leave out, with those below them. Names as at the source, with `/` between levels.
+    /// Folders to leave out, including their subfolders. The names are those at the source, with `/` between
+    /// levels.
     pub(in crate::cli) exclude: Vec<String>,
-    /// Mailbox for the messages of all folders.
+    /// If set, the messages of all folders are imported into this one mailbox.
     pub(in crate::cli) into: Option<MailboxName>,
     /// Whether to show what would be copied, and copy nothing.
     pub(in crate::cli) dry_run: bool,
 }
 
-/// A folder and its mailbox.
+/// A folder of the source, and the mailbox into which it is imported.
 struct Folder {
     index: usize,
     source: SourceFolder,
@@ -49,7 +50,7 @@ struct Amount {
 pub(in crate::cli) struct Totals {
     pub(in crate::cli) copied: u64,
     pub(in crate::cli) existed: u64,
-    /// Folder, message and reason.
+    /// The folder, message and error of each message that could not be imported.
     pub(in crate::cli) failed: Vec<Value>,
 }
 
@@ -72,7 +73,7 @@ const COLUMNS: &[Column] = &[
     ("COPIED BEFORE", |item| cell(item, "existed")),
 ];
 
-/// Copies the new messages of all folders, and prints the totals. Fails if some were not copied.
+/// Copies the new messages of all folders, and prints the totals. Fails if some messages could not be copied.
 pub(in crate::cli) async fn run(
     client: &Client,
     output: &Output,
@@ -101,7 +102,7 @@ impl Totals {
     }
 }
 
-/// Copies the new messages of all folders. A dry run prints them instead.
+/// Copies the new messages of all folders. A dry run only prints what would be copied.
 pub(in crate::cli) async fn copy(
     client: &Client,
     output: &Output,
@@ -188,12 +189,12 @@ impl Import<'_> {
     async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
         self.totals.existed += amount.known;
         // Only the first import subscribes a mailbox or creates an empty one, so that a later import does not
-        // undo what the user has unsubscribed or deleted.
+        // bring back a subscription or mailbox that the user has removed.
         let is_first = amount.known == 0;
         let new = NewMailboxView {
             name: folder.mailbox.clone(),
-            // Many mail programs show only subscribed folders, so a folder is subscribed if its source has no
-            // subscriptions.
+            // Many mail programs show only subscribed folders, so a folder is subscribed if the source does
+            // not record subscriptions.
             subscribe: is_first && folder.source.subscribed.unwrap_or(true),
             create: !folder.source.name_only && (is_first || amount.messages > 0),
         };

@@ -1,5 +1,5 @@
-//! The account that receives the mail, through the admin API. All requests are idempotent, so they are
-//! retried while the server is unavailable or a cluster elects a leader.
+//! Accesses the account that receives the imported mail, through the admin API. All requests are idempotent,
+//! so they are retried while the server is unavailable or a cluster elects a leader.
 
 use std::io::{self, Write as _};
 
@@ -28,7 +28,7 @@ pub(super) struct Target<'a> {
     path: String,
 }
 
-/// A message with the line that precedes its text.
+/// A message to upload: its attributes, which are sent as a line before the text, and the text itself.
 pub(super) struct Upload {
     pub(super) head: ImportedMessageView,
     pub(super) text: Vec<u8>,
@@ -64,7 +64,8 @@ impl<'a> Target<'a> {
         Ok(found.with_context(|| format!("the mailbox {name} was deleted meanwhile"))?.id)
     }
 
-    /// Returns the content hash of each id that the account has imported.
+    /// Looks up import ids. Returns for each id the content hash of its message, or `None` if the account has
+    /// not imported that id.
     pub(super) async fn imported(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {
         let path = format!("{}/import/lookup", self.path);
         let mut contents = Vec::with_capacity(ids.len());
@@ -77,7 +78,7 @@ impl<'a> Target<'a> {
         Ok(contents)
     }
 
-    /// Stores messages in a mailbox. Returns a result for each.
+    /// Stores messages in a mailbox. Returns a result for each message.
     pub(super) async fn store(
         &self,
         mailbox: u64,
@@ -114,7 +115,7 @@ async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<
             Err(error)
                 if error.downcast_ref::<Temporary>().is_some() && wait <= limits::IMPORT_MAX_BACKOFF =>
             {
-                // An error is ignored: there is no other place to report it.
+                // An error is ignored, because there is no other place to report it.
                 let _ = writeln!(io::stderr(), "{error}: trying again in {} s", wait.as_secs());
                 tokio::time::sleep(wait).await;
                 wait *= 2;

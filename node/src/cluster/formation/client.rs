@@ -22,7 +22,7 @@ pub(in crate::cluster) enum AskError {
     /// The node rejects the request.
     #[error("{0}")]
     Rejected(String),
-    /// The node does not know this node's secret.
+    /// The other node does not have the same cluster secret as this node.
     #[error("it has another secret: cluster.secret_file must be the same on all nodes")]
     OtherSecret,
 }

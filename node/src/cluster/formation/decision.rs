@@ -14,7 +14,7 @@ pub(in crate::cluster) struct Facts<'a> {
     pub(in crate::cluster) own: &'a NodeAddress,
     /// `cluster.voters`
     pub(in crate::cluster) voters: &'a [NodeAddress],
-    /// Answers of the other voters: their cluster, if they have one.
+    /// The answer of each other voter: the id of its cluster, if it has one.
     pub(in crate::cluster) answers: Vec<(NodeAddress, Result<Option<ClusterId>, AskError>)>,
 }
 
@@ -25,7 +25,7 @@ pub(in crate::cluster) enum Step {
     Join(Vec<NodeAddress>),
     /// Create the cluster, unless the bucket already belongs to a cluster.
     Create,
-    /// Ask again later, for this reason.
+    /// Ask the other nodes again later. The text is the reason for waiting.
     Wait(String),
 }
 
@@ -99,7 +99,7 @@ mod tests {
         text.parse().expect("an address")
     }
 
-    /// Decides for the voter `own` of three: a, b and c.
+    /// Decides for the voter `own` in a cluster with the three voters a, b and c.
     fn decide(own: &str, answers: [(&str, Result<Option<ClusterId>, AskError>); 2]) -> Step {
         let (own, voters) = (address(own), ["a:1", "b:1", "c:1"].map(address));
         let answers = answers.map(|(at, answer)| (address(at), answer)).into();

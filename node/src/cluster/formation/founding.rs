@@ -1,6 +1,7 @@
-//! Creates a cluster that has no node yet. First the new id is saved on this disk, then the bucket is marked
-//! with it, then the node's files are created. This order lets an interrupted run continue. It also keeps a
-//! node that has lost its disk from creating a second cluster in the bucket of the first.
+//! Creates a cluster that has no node yet. First the new id is saved on this disk, then the id is written to
+//! the bucket's ownership marker, then the node's files are created. This order lets an interrupted run
+//! continue. It also keeps a node that has lost its disk from creating a second cluster in the bucket of the
+//! first.
 
 use std::path::Path;
 
@@ -30,7 +31,8 @@ impl Founding<'_> {
         Ok(saved.is_some() && self.bucket.owner().await?.map(ClusterId) == saved)
     }
 
-    /// Creates the cluster's files. Fails if the bucket does not answer, or belongs to a cluster.
+    /// Creates the cluster's files. Fails if the bucket does not answer, or if it already belongs to another
+    /// cluster.
     pub(in crate::cluster) async fn create(&self) -> anyhow::Result<()> {
         let folder = ClusterFolder::below(self.data);
         let saved = folder.new_cluster()?;

@@ -1,8 +1,9 @@
 //! Nodes with `cluster.voters` create their cluster, or join it, by themselves.
 //!
-//! Reading order: `secret` (proofs of the shared secret), `protocol` (what nodes ask each other), `client` and
-//! `server`, `decision` (what a node without a cluster does next), `founding` (creates the cluster), `start`
-//! (all of it, until the node has a cluster); `voters` (the voters of an existing cluster).
+//! Reading order: `secret` (proofs of the shared secret), `protocol` (what nodes ask each other), `client`
+//! and `server`, `decision` (what a node without a cluster does next), `founding` (creates the cluster),
+//! `start` (runs these steps until the node has a cluster), `voters` (adjusts the voters of an existing
+//! cluster).
 
 pub(in crate::cluster) mod client;
 pub(in crate::cluster) mod decision;

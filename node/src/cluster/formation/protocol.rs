@@ -1,5 +1,5 @@
-//! What nodes ask each other before they have a common cluster: one question and one answer per connection,
-//! as JSON. Later releases may add fields.
+//! The messages that nodes exchange before they belong to the same cluster. Each connection carries one
+//! question and one answer, as JSON. Later releases may add fields.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage::cluster::ClusterId;
@@ -7,7 +7,7 @@ use sterna_storage::cluster::ClusterId;
 use crate::cluster::join::admission::{JoinResponse, NewMember};
 use crate::cluster::rpc::handshake::Hello;
 
-/// Path of the question.
+/// The HTTP path to which the question is sent.
 pub(in crate::cluster) const PATH: &str = "/cluster";
 
 /// Asks which cluster the other node belongs to, and optionally asks to join it.
@@ -16,7 +16,7 @@ pub(in crate::cluster) struct Question {
     pub(in crate::cluster) hello: Hello,
     /// Proof that the client knows the cluster's secret.
     pub(in crate::cluster) proof: String,
-    /// Set to join the cluster.
+    /// Set if the client asks to join the cluster.
     #[serde(default)]
     pub(in crate::cluster) join: Option<NewMember>,
 }

@@ -14,13 +14,13 @@ use crate::cluster::groups::GROUPS;
 use crate::cluster::pki::credentials::NodeCertificate;
 use crate::cluster::pki::identity::Identity;
 
-/// Returns whether the node was removed, or was a frontend and its certificate has expired.
+/// Returns whether the node was removed from its cluster, or is a frontend with an expired certificate.
 pub(in crate::cluster) fn has_left(folder: &ClusterFolder) -> anyhow::Result<bool> {
     let has_expired = |own: NodeCertificate| own.facts.is_frontend() && own.facts.until < Timestamp::now();
     Ok(folder.is_removed() || folder.credentials()?.is_some_and(has_expired))
 }
 
-/// Clears the data folder for a new identity.
+/// Moves the old node's state out of the way, so that the machine can join as a new node.
 pub(in crate::cluster) fn leave_behind(data: &Path) -> anyhow::Result<()> {
     let own = ClusterFolder::below(data).credentials()?.context("the data folder belongs to no node")?;
     let aside = set_aside(data, own.facts.identity)?;

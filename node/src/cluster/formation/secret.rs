@@ -18,8 +18,8 @@ const SHORTEST: usize = 16;
 /// Label of the exported keying material (RFC 5705).
 const EXPORTER: &[u8] = b"EXPORTER-sterna-cluster-secret";
 
-/// The file of a cluster's secret. It is read for each exchange with another node, so that a new secret is in use on
-/// all nodes without a restart.
+/// The file that contains the cluster's secret. It is read for each exchange with another node, so that a
+/// changed secret takes effect without a restart.
 #[derive(Clone)]
 pub(in crate::cluster) struct SecretFile {
     file: PathBuf,
@@ -58,12 +58,13 @@ impl ConnectionId {
 }
 
 impl SecretFile {
-    /// Reads the secret from a file. Spaces and line breaks around it do not count.
+    /// Reads the secret from a file. Spaces and line breaks around the secret are ignored.
     pub(in crate::cluster) fn load(path: &Path) -> anyhow::Result<Self> {
         Ok(Self { file: path.into(), last: Arc::new(Mutex::new(read(path)?)) })
     }
 
-    /// Returns the secret in the file, or the last valid one.
+    /// Returns the secret that is in the file now. If the file is missing or not valid, returns the last
+    /// valid secret.
     pub(in crate::cluster) fn current(&self) -> ClusterSecret {
         let read = read(&self.file);
         let mut last = self.last.lock();

@@ -1,5 +1,5 @@
-//! Answers nodes that know the cluster's secret: which cluster this node belongs to, and requests to join it.
-//! Any other client learns only that its proof is wrong.
+//! Serves nodes that know the cluster's secret. They can ask which cluster this node belongs to, and can ask
+//! to join that cluster. Any other client learns only that its proof is wrong.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Start of a node with `cluster.voters` and an empty data folder: answers the other nodes, and asks them,
-//! until it has created the cluster or joined it.
+//! Starts a node that has `cluster.voters` and an empty data folder. The node answers the other nodes and
+//! queries them until it has either created the cluster or joined it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -133,7 +133,8 @@ impl Formation<'_> {
         Ok(NewMember { frontend: self.config.cluster.frontend, ..candidate.describe(self.own)? })
     }
 
-    /// Joins the cluster of one of these nodes. Returns their errors if none admits this node.
+    /// Joins the cluster through one of these nodes. Returns `None` on success, or the nodes' errors if none
+    /// of them admits this node.
     async fn join(&self, nodes: &[NodeAddress]) -> anyhow::Result<Option<String>> {
         let (secret, mut errors) = (self.secret.current(), Vec::new());
         for node in nodes {
@@ -159,8 +160,8 @@ impl Formation<'_> {
     }
 }
 
-/// Reports why this node has no cluster yet. The reason is reported at once, and as a warning if the wait
-/// lasts.
+/// Reports why this node has no cluster yet. The reason is reported at once, and again as a warning if the
+/// wait goes on for long.
 struct Waiting<'a> {
     health: &'a Readiness,
     last: Option<(String, Instant)>,

@@ -1,5 +1,5 @@
-//! Makes the members that `cluster.voters` names voters, and demotes all other voters. This runs on every
-//! node, but only the leader of a group changes that group.
+//! Promotes the members that are listed in `cluster.voters` to voters, and demotes all other voters. This
+//! runs on every node, but only the leader of a group changes that group.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,7 +54,8 @@ impl Facts<'_> {
                 _ => {}
             }
         }
-        // A removal by an operator may have been interrupted.
+        // A node that was removed from the cluster may still be a member of the group, if an operator's
+        // removal was interrupted.
         let is_gone =
             |node| self.nodes.removed.contains(&node) || replaced.iter().any(|(old, _)| *old == node);
         let gone = self.members.iter().find(|member| is_gone(member.node));
@@ -82,7 +83,7 @@ impl Facts<'_> {
 }
 
 /// Returns pairs `(old, new)`, in which `old` does not answer and the newer node `new` has taken over its
-/// address. A node that still answers is not replaced: it is only changing its address.
+/// address. A node that still answers is not replaced, because it is only changing its address.
 fn replaced_nodes(nodes: &NodeList, silent: &BTreeSet<NodeId>) -> Vec<(NodeId, NodeId)> {
     let newest = |address| nodes.addresses.iter().rev().find(|(_, known)| *known == address);
     let all = nodes.addresses.iter().filter(|(node, _)| silent.contains(node));
@@ -108,7 +109,8 @@ impl Voters {
         (nodes.is_complete && !self.is_settled(&nodes)).then_some(nodes)
     }
 
-    /// Makes the next change in each group that this node leads. `silent` are the nodes that do not answer.
+    /// Makes the next change in each group that this node leads. `silent` contains the nodes that do not
+    /// answer.
     pub(in crate::cluster) async fn advance(&self, nodes: &NodeList, silent: &BTreeSet<NodeId>) {
         let [config, mail] = &self.groups;
         tokio::join!(self.change(config, nodes, silent), self.change(mail, nodes, silent));

@@ -1,5 +1,5 @@
-//! Admits new nodes: checks their token, assigns a number, issues a certificate, and returns what a node
-//! needs.
+//! Admits new nodes: checks their token, assigns a number, issues a certificate, and returns everything that
+//! the new node needs in order to start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,14 +35,15 @@ pub(in crate::cluster) struct JoinRequest {
     pub(in crate::cluster) known_key: Option<String>,
 }
 
-/// A node that joins by the cluster's secret, as JSON. The fields are those of [`JoinRequest`].
+/// A node that authenticates with the cluster's secret in order to join, as JSON. The fields are those of
+/// [`JoinRequest`].
 #[derive(Serialize, Deserialize)]
 pub(in crate::cluster) struct NewMember {
     pub(in crate::cluster) request: String,
     pub(in crate::cluster) address: NodeAddress,
     #[serde(default)]
     pub(in crate::cluster) known_key: Option<String>,
-    /// Whether it is a frontend.
+    /// Whether the node is a frontend.
     #[serde(default)]
     pub(in crate::cluster) frontend: bool,
 }
@@ -78,7 +79,7 @@ impl Drop for JoinRequest {
     }
 }
 
-/// Admits new nodes. Any node can do this: everything needed is in the cluster's database.
+/// Admits new nodes. Any node can do this, because everything needed is in the cluster's database.
 #[derive(Clone)]
 pub struct Registrar {
     roster: Roster,
@@ -126,11 +127,11 @@ impl Registrar {
     ) -> Result<JoinResponse, Error> {
         let invalid = |reason: String| Error::Invalid(reason.into());
         asking.hello.check_version().map_err(invalid)?;
-        // The key is checked first, so that this error does not consume a use of the token.
+        // The key is checked first, so that a request with the wrong key does not consume a use of the token.
         self.check_known_key(asking.known_key.as_deref())?;
         let token: JoinSecret = asking.token.parse()?;
         let request = STANDARD.decode(&asking.request).map_err(|error| invalid(error.to_string()))?;
-        // Verifying a signature costs more than looking up a token, so the token comes first.
+        // Verifying a signature costs more than looking up a token, so the token is checked first.
         let claimed = CertificateRequest::claimed_fingerprint(&request).map_err(unreadable)?;
         self.roster.check_token(&token, &claimed, now).await?;
         let request = CertificateRequest::read(&request).map_err(unreadable)?;
@@ -188,7 +189,8 @@ impl Registrar {
         life: Duration,
     ) -> Result<JoinResponse, Error> {
         let members = NodeList::of(&self.roster.nodes().await?, None);
-        // A repeated join request may come long after the first, when the node is already removed.
+        // A repeated join request may arrive long after the first request, by which time the node may have
+        // been removed.
         let Some(address) = members.addresses.get(&node).filter(|_| !members.removed.contains(&node)) else {
             return Err(Error::Invalid(format!("node {node} was removed from the cluster").into()));
         };
@@ -211,7 +213,7 @@ fn unreadable(error: CertificateError) -> Error {
     Error::Invalid(error.to_string().into())
 }
 
-/// Converts an error in the stored CA certificate or key.
+/// Converts an error about the stored CA certificate or key into `Error::Corrupt`.
 fn corrupt(error: CertificateError) -> Error {
     Error::Corrupt(format!("the cluster's CA: {error}").into())
 }

@@ -1,5 +1,5 @@
-//! Creates a cluster: first the files of its first node, then, at that node's first start, its records in the
-//! database.
+//! Creates a cluster in two steps. First the files of the first node are written. Then, when that node starts
+//! for the first time, the cluster's records are stored in the database.
 
 use std::path::Path;
 
@@ -68,8 +68,8 @@ fn create_cluster(
 }
 
 /// Returns the CA key and the node certificate if this is the first node and the cluster is not stored yet.
-/// Fails if the key belongs to another CA or another node, which means that an interrupted `init` has left it
-/// behind.
+/// Fails if the key belongs to another CA or another node, which means that an interrupted `init` has left
+/// the key behind.
 pub(in crate::cluster) fn bootstrap_secrets(
     folder: &ClusterFolder,
 ) -> anyhow::Result<Option<(Secret<Vec<u8>>, NodeCertificate)>> {

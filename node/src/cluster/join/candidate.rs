@@ -1,5 +1,5 @@
-//! Files of a node that is joining a cluster. Its key is written before the node is admitted, all other files
-//! afterwards.
+//! Files of a node that is joining a cluster. The node's key is written before the node is admitted, and all
+//! other files are written afterwards.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -52,8 +52,8 @@ impl Candidate {
         })
     }
 
-    /// Creates the node's files. `authority` is the expected fingerprint of the CA key, unless the response
-    /// is authenticated by other means.
+    /// Creates the node's files. `authority` is the expected fingerprint of the CA key. It is `None` if the
+    /// response was authenticated by other means.
     pub(in crate::cluster) fn enter(
         self,
         granted: &JoinResponse,
@@ -87,7 +87,7 @@ impl Candidate {
         Ok(credentials)
     }
 
-    /// Forgets the key after the cluster has rejected it, so that the next attempt uses another one.
+    /// Deletes the key after the cluster has rejected it, so that the next attempt uses a new key.
     pub(in crate::cluster) fn forget(self) -> io::Result<()> {
         self.folder.delete_joining_key()
     }

@@ -1,4 +1,5 @@
-//! New nodes: the request, its admission, and the first node of a cluster.
+//! Adds nodes to a cluster: the join request, the admission of a new node, and the creation of the first
+//! node.
 
 pub mod admission;
 pub mod bootstrap;

@@ -90,8 +90,8 @@ impl Authority {
         Secret::new(self.key.serialize_der())
     }
 
-    /// Issues a certificate for the request's key and the given node number. It is valid until `life` after
-    /// `now`. Its validity begins 24 hours before `now`, because the clocks of nodes differ.
+    /// Issues a certificate for the request's key and the given node number. The certificate expires at `now`
+    /// plus `life`. Its validity begins 24 hours before `now`, because the clocks of nodes differ.
     pub fn issue(
         &self,
         node: NodeId,
@@ -135,7 +135,7 @@ fn set_validity(params: &mut CertificateParams, now: Timestamp, life: Duration) 
     params.not_after = epoch + (now + life);
 }
 
-/// Returns the end of validity of a certificate issued at `now` for `life`.
+/// Returns the expiry time of a certificate that is issued at `now` with the lifetime `life`.
 pub fn certified_until(now: Timestamp, life: Duration) -> Timestamp {
     Timestamp::from_secs(now.as_secs()).plus(life)
 }
@@ -145,7 +145,8 @@ pub fn certificate_lifetime(is_frontend: bool) -> Duration {
     if is_frontend { limits::FRONTEND_CERTIFICATE_LIFETIME } else { limits::CERTIFICATE_LIFETIME }
 }
 
-/// A certificate request signed with its own key (RFC 2986). The names in it are ignored.
+/// A certificate signing request (RFC 2986), signed with the key that it contains. The names in it are
+/// ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateRequest {
     /// Public key: an uncompressed point on the curve.
@@ -186,7 +187,7 @@ impl CertificateRequest {
         Ok((request, Self { point }))
     }
 
-    /// Returns the fingerprint of its public key.
+    /// Returns the fingerprint of the request's public key.
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of(&self.subject_public_key_info())
     }
@@ -210,7 +211,7 @@ fn ecdsa() -> Option<&'static dyn SignatureVerificationAlgorithm> {
     })
 }
 
-/// Returns the public key's point if the key is an uncompressed one on P-256 (RFC 5480 §2).
+/// Returns the curve point of a public key, if it is an uncompressed P-256 key (RFC 5480 §2).
 fn p256(key: &SubjectPublicKeyInfo<'_>) -> Option<Vec<u8>> {
     let curve = key.algorithm.parameters.as_ref().and_then(|parameters| parameters.as_oid().ok())?;
     let point = key.subject_public_key.data.as_ref();
@@ -258,7 +259,7 @@ impl CertificateInfo {
     }
 }
 
-/// Returns the fingerprint of a certificate's public key. New nodes verify the CA by it.
+/// Returns the fingerprint of a certificate's public key. New nodes use this fingerprint to verify the CA.
 pub fn public_key_fingerprint(certificate: &CertificateDer<'_>) -> Result<Fingerprint, CertificateError> {
     Ok(Fingerprint::of(parse(certificate)?.public_key().raw))
 }

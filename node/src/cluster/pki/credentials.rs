@@ -32,8 +32,8 @@ pub struct NodeCertificate {
 }
 
 impl NodeCertificate {
-    /// Checks that the key matches the certificate and that the CA signed it. Accepts an expired certificate,
-    /// so that the caller can report the expiry.
+    /// Checks that the key matches the certificate and that the CA signed the certificate. Accepts an expired
+    /// certificate, so that the caller can report the expiry.
     pub fn new(
         certificate: CertificateDer<'static>,
         key: Secret<Vec<u8>>,
@@ -51,7 +51,7 @@ impl NodeCertificate {
         Ok(Self { facts, authority, certificate, key, shown: Arc::new(shown) })
     }
 
-    /// Creates it from a key pair generated on this node.
+    /// Creates the node certificate from a key pair that was generated on this node.
     pub fn of_key(
         certificate: CertificateDer<'static>,
         key: &KeyPair,

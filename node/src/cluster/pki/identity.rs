@@ -1,4 +1,4 @@
-//! Identity of a node, as in its certificate, and the id of one process run.
+//! The identity of a node, which its certificate contains, and the id of one run of its process.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,8 +8,8 @@ use sterna_storage::Error;
 use sterna_storage::cluster::ClusterId;
 use sterna_storage::raft::NodeId;
 
-/// A node of a cluster. Its certificate contains it as a URI in the subject alternative names:
-/// `sterna://CLUSTER/node/NUMBER`.
+/// Identifies a node of a cluster. The node's certificate contains the identity as a URI in the subject
+/// alternative names: `sterna://CLUSTER/node/NUMBER`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Identity {
     /// Id of the cluster.
@@ -33,12 +33,12 @@ impl FromStr for Identity {
         let (cluster, number) = parts.ok_or_else(invalid)?;
         let node = number.parse::<u64>().map(NodeId).map_err(|_| invalid())?;
         let identity = Self { cluster: cluster.parse().map_err(|_| invalid())?, node };
-        // Each identity has exactly one text form: without signs and leading zeros.
+        // Each identity has exactly one text form, which has no plus sign and no leading zeros.
         if identity.to_string() == text { Ok(identity) } else { Err(invalid()) }
     }
 }
 
-/// Random id of one process run (128 bits). Two runs with one identity at the same time mean that a data
+/// Random id of one process run (128 bits). If two runs use the same node identity at the same time, a data
 /// folder was copied.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incarnation([u8; 16]);

@@ -1,4 +1,4 @@
-//! Certificates of the cluster: its CA, the nodes' own, renewal, TLS configurations.
+//! Certificates of the cluster: the CA, node certificates, their renewal, and TLS configurations.
 
 pub mod certificate;
 pub mod credentials;

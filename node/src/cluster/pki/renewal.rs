@@ -1,5 +1,6 @@
 //! Renews the node certificate when a third of its lifetime is left; connections stay open. The key pair
-//! stays the same: other nodes recognise the node by it, even those that were disconnected meanwhile.
+//! stays the same, because other nodes recognise this node by its key. That includes nodes that were
+//! disconnected during the renewal.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::limits;
 
 /// Renews the node certificate.
 pub struct Renewal {
-    /// Database with the CA.
+    /// The cluster's stored records, which include the CA.
     pub roster: Roster,
     /// The certificate in use.
     pub live: CurrentCertificate,
@@ -76,8 +77,8 @@ impl Renewal {
         Ok(true)
     }
 
-    /// Switches to the previous certificate if it is valid and the current one is not valid yet. This happens
-    /// if the clock was ahead at the renewal.
+    /// Switches to the previous certificate if it is valid and the current one is not valid yet. The current
+    /// certificate is not valid yet if the clock was ahead at the renewal.
     fn use_previous_if_not_yet_valid(&self, now: Timestamp) -> anyhow::Result<()> {
         if self.live.current().facts.from <= now {
             return Ok(());

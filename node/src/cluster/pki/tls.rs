@@ -1,5 +1,5 @@
-//! TLS configurations of the cluster port: only TLS 1.3, both sides with certificates of the cluster's CA.
-//! Session resumption is off, because it would let removed nodes connect again.
+//! TLS configurations of the cluster port. Only TLS 1.3 is used, and both sides present certificates from the
+//! cluster's CA. Session resumption is off, because it would let removed nodes connect again.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use super::certificate::{self, CertificateInfo};
 use super::credentials::{self, CurrentCertificate};
 use crate::cluster::node_table::{Exclusion, NodeTable};
 
-/// ALPN protocol of nodes (RFC 7301).
+/// ALPN protocol (RFC 7301) of calls between nodes.
 pub(in crate::cluster) const CALLS: &[u8] = b"sterna-calls";
 /// ALPN protocol of join requests.
 pub(in crate::cluster) const JOINING: &[u8] = b"sterna-join";
@@ -34,8 +34,8 @@ pub(in crate::cluster) const SECRET: &[u8] = b"sterna-secret";
 /// error.
 pub(in crate::cluster) const REMOVED: &str = "CertificateRevoked";
 
-/// Returns the client configuration for calls to the node `expected`: sends this node's certificate, and
-/// accepts only that node's.
+/// Returns the client configuration for calls to the node `expected`. The client sends this node's
+/// certificate, and accepts only the certificate of `expected`.
 pub(in crate::cluster) fn client_config(
     live: &CurrentCertificate,
     peers: &NodeTable,
@@ -134,8 +134,8 @@ fn without_resumption(mut config: ServerConfig, protocol: &[u8]) -> ServerConfig
 
 const NO_NAME: &str = "node.cluster.invalid";
 
-/// Returns a placeholder for the server name, which is never checked: certificates contain identities
-/// instead.
+/// Returns a placeholder for the server name, which is never checked, because the certificates contain node
+/// identities instead of host names.
 pub(in crate::cluster) fn any_name() -> ServerName<'static> {
     ServerName::try_from(NO_NAME).expect("a domain name")
 }
@@ -281,7 +281,7 @@ impl ClientCertVerifier for ClientVerifier {
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.inner.verify_client_cert(certificate, others, now)?;
         match self.judge.judge(certificate) {
-            // This error causes the TLS alert from which a node learns that it was removed while it was off.
+            // This error causes the TLS alert from which a node learns that it was removed while it was down.
             Err(IdentityError::Excluded(Exclusion::Removed(_))) => {
                 Err(Error::InvalidCertificate(CertificateError::Revoked))
             }

@@ -1,4 +1,4 @@
-//! Calls of one channel to one node: a queue, and a task that sends them in order over one connection and
+//! The queue of calls to one node on one channel. A task sends the calls in order over one connection, and
 //! reconnects when needed. Both the queued calls and those in flight are limited in number and octets.
 
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(in crate::cluster) struct CallQueue {
     waiting: Arc<QueueUsage>,
 }
 
-/// Handle of a queued call, for its caller.
+/// The caller's handle to a queued call.
 #[derive(Debug)]
 pub(in crate::cluster) struct PendingCall {
     stage: Arc<CallState>,
@@ -152,7 +152,7 @@ struct ConnectFailure {
     reason: String,
     backoff: Backoff,
     until: Instant,
-    /// The next attempt, in the background: no call waits for it.
+    /// The next connection attempt. It runs in the background, so no call waits for it.
     dialing: Option<AbortOnDropHandle<Result<Sender, String>>>,
 }
 
@@ -236,7 +236,8 @@ impl CallSender {
         None
     }
 
-    /// Stores a failed connection attempt with its backoff. Logs it unless the reason is the same as before.
+    /// Stores a failed connection attempt with its backoff. Logs the failure unless its reason is the same as
+    /// that of the previous failure.
     fn failed(&mut self, address: NodeAddress, before: Option<ConnectFailure>, reason: &str) -> String {
         let reason = format!("{address}: {reason}");
         if before.as_ref().is_none_or(|before| before.reason != reason) {
@@ -249,7 +250,8 @@ impl CallSender {
         reason
     }
 
-    /// Sends the call on the connection, before any later one. A separate task waits for the response.
+    /// Sends the call on the connection, so that it precedes all later calls. A separate task waits for the
+    /// response.
     fn send(&self, mut sender: Sender, call: QueuedCall, room: InFlightPermit) {
         let QueuedCall { request, stage, mut reply, place } = call;
         if !stage.enter(SENT) {
@@ -261,7 +263,7 @@ impl CallSender {
         tokio::spawn(async move {
             tokio::select! {
                 outcome = received(answer, to, &dialer) => drop(reply.send(outcome)),
-                // The caller has given up: dropping the response resets the stream.
+                // The caller has given up. Dropping the response future resets the HTTP/2 stream.
                 () = reply.closed() => {}
             }
             drop(room);

@@ -39,13 +39,13 @@ impl RpcClient {
         self
     }
 
-    /// Returns the warning about another node with this node's identity, if one was reported lately.
+    /// Returns the warning that another node uses this node's identity, if that was reported recently.
     pub fn rival(&self) -> Option<String> {
         self.dialer.rival.warning(Instant::now())
     }
 
-    /// Connects to all other nodes once, for at most [`limits::INTRODUCTION_TIMEOUT`]. If the cluster has
-    /// removed this node, it learns that from their answers.
+    /// Connects to all other nodes once, for at most [`limits::INTRODUCTION_TIMEOUT`]. If this node was
+    /// removed from the cluster, their answers reveal the removal.
     pub(in crate::cluster) async fn introduce(&self, own: NodeId) {
         let members = self.dialer.peers.current();
         let others = members.addresses.iter().filter(|(node, _)| **node != own);

@@ -87,7 +87,7 @@ impl Dialer {
             let stream = connect_tls(address, config).await?;
             let greeted = self.greet(to, stream).await;
             // The alert that reports a removal is trusted only here, after the TLS handshake has
-            // authenticated the node. Before that, anyone could send it.
+            // authenticated the node. Before the handshake is complete, anyone could send such an alert.
             if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
                 self.peers.report_removal(to);
             }
@@ -146,8 +146,8 @@ pub(in crate::cluster) async fn start_http(stream: TlsStream<TcpStream>) -> Resu
         .keep_alive_interval(limits::PING_INTERVAL)
         .keep_alive_timeout(limits::PING_TIMEOUT)
         .keep_alive_while_idle(true)
-        // Many calls may be cancelled at once, and their responses arrive late: that must not close the
-        // connection.
+        // Many calls may be cancelled at once, and their responses arrive afterwards. These late responses
+        // must not close the connection.
         .max_concurrent_reset_streams(limits::CALLS_IN_FLIGHT)
         .max_local_error_reset_streams(None)
         .initial_stream_window_size(limits::CALL_WINDOW_OCTETS)

@@ -1,5 +1,6 @@
-//! Tracks which nodes are connected, and detects two nodes with the same identity, caused by a copied data
-//! folder. The called node keeps the connection of the first one, rejects the second, and warns both.
+//! Tracks which nodes are connected, and detects when two nodes have the same identity because a data folder
+//! was copied. The called node keeps the connection of the node that connected first, rejects the second
+//! node, and warns both nodes.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -21,7 +22,7 @@ pub(in crate::cluster) struct ConnectedNodes(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     known: Mutex<HashMap<NodeId, Known>>,
-    /// Receives a node when its last connection has closed.
+    /// A node's id is sent on this channel when its last connection has closed.
     left: mpsc::UnboundedSender<NodeId>,
     came: Notify,
     /// How long a second process run must keep trying to connect before it counts as a duplicate node.
@@ -58,7 +59,7 @@ pub(in crate::cluster) struct DuplicateNode {
     pub(in crate::cluster) is_news: bool,
 }
 
-/// One connection of a node; it counts until dropped.
+/// One connection of a node. The connection is counted until the guard is dropped.
 #[derive(Debug)]
 pub(in crate::cluster) struct ConnectionGuard {
     twins: ConnectedNodes,
@@ -66,8 +67,8 @@ pub(in crate::cluster) struct ConnectionGuard {
 }
 
 impl ConnectedNodes {
-    /// Creates an empty table. `grace` must be longer than a broken connection stays open. The receiver gets each node
-    /// when its last connection closes.
+    /// Creates an empty table. `grace` must be longer than the time that it takes to detect a broken
+    /// connection. The receiver gets each node when its last connection closes.
     pub(in crate::cluster) fn new(grace: Duration) -> (Self, mpsc::UnboundedReceiver<NodeId>) {
         let (left, leavers) = mpsc::unbounded_channel();
         let shared = Shared { known: Mutex::default(), left, came: Notify::new(), grace };

@@ -39,7 +39,7 @@ pub(in crate::cluster) struct NodeConnection {
     pub(in crate::cluster) presence: OnceLock<ConnectionGuard>,
 }
 
-/// Status and reason of a rejected request. Nothing of it was executed.
+/// Status and reason of a rejected request. No part of the request was executed.
 type Refused = (StatusCode, String);
 
 fn answer(status: StatusCode, octets: impl Into<Bytes>) -> Answer {
@@ -110,8 +110,8 @@ impl NodeConnection {
         let Some(presence) = self.presence.get() else {
             return Err((StatusCode::FORBIDDEN, "the handshake must come first".into()));
         };
-        // A node that is not in the list may have joined while this node was off, and a quorum may need its
-        // vote. It cannot read or change stored data before the node list names it.
+        // A node that is not in the list may have joined while this node was down, and a quorum may need its
+        // vote. But that node may not read or change stored data until it is in the node list.
         if matches!(lane, Channel::Transactions | Channel::Watches) && !self.peers.knows(self.from.node) {
             return Err((StatusCode::FORBIDDEN, "the calling node is not in the node list yet".into()));
         }
@@ -165,14 +165,15 @@ pub(in crate::cluster) struct InFlight {
     octets: AtomicUsize,
 }
 
-/// The share of one call, released when dropped.
+/// One call's share of the limits on calls in flight. Released when dropped.
 struct Held {
     in_hand: Arc<InFlight>,
     octets: usize,
 }
 
 impl Held {
-    /// Reserves the share of one call. Clients use at most half of the limits that are enforced here.
+    /// Counts one call towards the connection's limits on calls and octets in flight. The limits here are
+    /// twice as high as those that clients apply themselves.
     fn take(in_hand: &Arc<InFlight>, octets: usize) -> Result<Self, Refused> {
         let calls = 1 + in_hand.calls.fetch_add(1, Ordering::Relaxed);
         let all = octets.saturating_add(in_hand.octets.fetch_add(octets, Ordering::Relaxed));
@@ -194,7 +195,8 @@ impl Drop for Held {
     }
 }
 
-/// Keeps the calls of a connection in order: each gets a ticket, and waits for the tickets before it.
+/// Keeps the calls of a connection in order. Each call gets a ticket, and waits until all earlier tickets are
+/// dropped.
 #[derive(Default)]
 pub(in crate::cluster) struct CallOrder(Mutex<Option<Before>>);
 

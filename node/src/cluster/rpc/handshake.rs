@@ -1,5 +1,5 @@
-//! Protocol between nodes around the calls: their paths, protocol versions, and the handshake that both sides
-//! exchange before the first call.
+//! The protocol between nodes, apart from the content of calls: HTTP paths, protocol versions, and the
+//! handshake that both sides exchange before the first call.
 
 use std::error::Error;
 use std::ops::RangeInclusive;
@@ -15,7 +15,8 @@ use crate::cluster::pki::identity::Incarnation;
 use crate::cluster::stated_data::DataStatement;
 use crate::limits;
 
-/// Protocol versions of this release. Each release also supports those of its predecessor.
+/// Protocol versions of this release. Each release also supports the protocol versions of the previous
+/// release.
 pub(in crate::cluster) const PROTOCOL_VERSIONS: RangeInclusive<u32> = 1..=1;
 
 /// Path of the handshake.
@@ -72,7 +73,7 @@ pub(in crate::cluster) struct Hello {
     /// Address of the node, if it reports one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::cluster) address: Option<NodeAddress>,
-    /// Highest data format that the release reads. The first release does not state it.
+    /// Highest data format that the release reads. The first release does not send this field.
     #[serde(default)]
     pub(in crate::cluster) data_format: DataFormat,
     /// What the node says about its data.
@@ -146,8 +147,8 @@ fn printable<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Er
     Ok(release)
 }
 
-/// Describes a JSON error by its position only: the content comes from outside, and may be secret or very
-/// long.
+/// Describes a JSON error by its position only, because the content comes from outside, and may be secret or
+/// very long.
 pub(in crate::cluster) fn where_wrong(error: &serde_json::Error) -> String {
     format!("not understood at line {}, column {}", error.line(), error.column())
 }

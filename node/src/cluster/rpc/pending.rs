@@ -1,6 +1,6 @@
-//! Limits unauthenticated connections to the cluster port. Any client can connect and stay silent. Above the
-//! limit, the oldest connection of the source with the most connections is evicted, so that nodes can always
-//! connect.
+//! Limits unauthenticated connections to the cluster port. The limit is needed because any client can connect
+//! and then send nothing. Above the limit, the oldest connection of the source with the most connections is
+//! evicted, so that nodes can always connect.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -19,11 +19,11 @@ pub(in crate::cluster) struct PendingConnections {
 #[derive(Default)]
 struct Waiting {
     next: u64,
-    /// In order of arrival. Dropping a sender evicts the connection.
+    /// The connections in order of arrival. Dropping a sender evicts the connection.
     guests: BTreeMap<u64, (IpAddr, oneshot::Sender<()>)>,
 }
 
-/// One unauthenticated connection; it counts until dropped.
+/// One unauthenticated connection. It is counted until this value is dropped.
 pub(in crate::cluster) struct PendingConnection {
     lobby: Arc<PendingConnections>,
     number: u64,

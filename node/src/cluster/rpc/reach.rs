@@ -1,5 +1,5 @@
-//! Opens a TCP connection to a host name. Its addresses are tried with a short delay between them, and the
-//! first connection wins (RFC 8305 §5). An address that drops packets does not block the others.
+//! Opens a TCP connection to a host name. The host's addresses are tried with a short delay between them, and
+//! the first connection wins (RFC 8305 §5). An address that drops packets does not block the others.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -46,8 +46,8 @@ mod tests {
 
     use super::*;
 
-    /// Creates a listener whose backlog is full: it neither accepts nor refuses connections while the
-    /// returned ones are open.
+    /// Creates a listener with a full backlog. As long as the returned connections are open, the listener
+    /// neither accepts nor refuses new connections.
     async fn deaf() -> (SocketAddr, TcpListener, Vec<TcpStream>) {
         let socket = TcpSocket::new_v4().expect("a socket");
         socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a port");

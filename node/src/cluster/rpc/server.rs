@@ -1,5 +1,5 @@
-//! Server of the cluster port: authenticates connections, passes calls of nodes to their handler, and join
-//! requests to `JoinServer`. Connections of nodes are not limited; unauthenticated ones are.
+//! Server of the cluster port: authenticates connections, passes calls from nodes to the request handler, and
+//! passes join requests to `JoinServer`. Only unauthenticated connections are limited in number.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -145,8 +145,8 @@ impl RpcServer {
         hello.into_stream(config.clone()).await.map_err(|error| error_chain(&error))
     }
 
-    /// Serves a node's calls until it disconnects or is excluded, a certificate of either side expires, or
-    /// the drain starts.
+    /// Serves a node's calls. Ends when the node disconnects or is excluded, when the certificate of either
+    /// side expires, or when the shutdown starts.
     async fn serve_node(&self, stream: TlsStream<Stream>, peer: std::net::SocketAddr) -> Result<(), String> {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =
@@ -185,7 +185,7 @@ impl RpcServer {
 }
 
 /// Reports disconnected nodes to the handler, unless they reconnect within [`limits::DISCONNECT_GRACE`]. Ends
-/// with the drain.
+/// when the shutdown starts.
 async fn report_disconnects(
     mut leavers: mpsc::UnboundedReceiver<NodeId>,
     twins: ConnectedNodes,

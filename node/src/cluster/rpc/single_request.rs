@@ -19,7 +19,7 @@ use tokio_rustls::server::TlsStream;
 use super::handshake::error_chain;
 use crate::limits;
 
-/// Passes the request to `handler`, with a flag that says whether it is the first one on this connection.
+/// Passes the request to `handler`, with a flag that says whether it is the first request on this connection.
 /// After the response the client has [`limits::JOIN_LEAVE`] to disconnect.
 pub(in crate::cluster) async fn serve<H, F>(stream: TlsStream<Stream>, handler: H) -> Result<(), String>
 where
