@@ -1,5 +1,5 @@
-//! The MTA-STS policies of this installation's own domains (RFC 8461), served by HTTPS: other servers then send
-//! mail only by TLS, and only to the hosts that the policy names.
+//! The MTA-STS policies of this installation's own domains (RFC 8461), served over HTTPS. A policy makes
+//! other servers send mail only over TLS, and only to the hosts that the policy names.
 
 use axum::Router;
 use axum::extract::State;
@@ -22,7 +22,7 @@ pub struct PolicySource {
     pub hosts: MailHostSource,
 }
 
-/// Returns the route of the policies.
+/// Returns the HTTP route that serves the policies.
 pub fn routes(source: PolicySource) -> Router {
     Router::new().route("/.well-known/mta-sts.txt", get(policy)).with_state(source)
 }
@@ -59,7 +59,8 @@ pub fn text(mode: StsMode, hosts: &MailHosts) -> String {
     format!("version: STSv1\r\nmode: {mode}\r\n{}max_age: {max_age}\r\n", hosts.collect::<String>())
 }
 
-/// Returns the TXT record that announces the policy. Its id changes with the text.
+/// Returns the TXT record that announces the policy. The id in the record changes whenever the policy's text
+/// changes.
 pub fn announcement(text: &str) -> String {
     format!("v=STSv1; id={}", OperationId::derived(&[b"mta-sts", text.as_bytes()]))
 }

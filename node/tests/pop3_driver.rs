@@ -1,4 +1,5 @@
-//! Tests of the POP3 driver over real sockets and a real store. The transcripts use neither.
+//! Tests of the POP3 driver over real sockets and a real store. The transcript tests use neither sockets nor
+//! a store.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -149,7 +150,7 @@ impl Client {
 #[tokio::test]
 async fn messages_return_unchanged_and_quit_deletes_them() {
     let server = Server::start(Duration::from_secs(600)).await;
-    // The message is larger than a body frame and than the staging limit. Its dots occur at every position
+    // The message is larger than both a body frame and the staging limit. Its dots occur at every position
     // relative to the end of a chunk.
     let large: Vec<u8> = (0..40_000).flat_map(|line| format!("..{line}\r\n.\r\n").into_bytes()).collect();
     let large = [b"Subject: large\r\n\r\n", large.as_slice()].concat();
@@ -224,7 +225,7 @@ async fn stalled_retrieval_does_not_block_others() {
     stalled.expect("+OK").await;
     let held = (2 << 20) - server.budget.available_octets();
     assert_eq!(held, limits::POP3_RETRIEVAL_OCTETS + BODY_READ_AHEAD_OCTETS as usize);
-    // Other clients are still answered: this one gets IN-USE because of the lock.
+    // The server still answers other clients. This client gets IN-USE because the maildrop is locked.
     let mut other = server.connect().await;
     other.send("USER ann@example.test\r\nPASS secret\r\n").await;
     other.expect("+OK").await;

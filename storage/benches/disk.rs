@@ -1,9 +1,9 @@
-//! Octets written to the disk for each octet of mail, by thread, including packing and compaction: `cargo
-//! bench -p sterna-storage --bench disk -- [messages] [octets each] [tasks]`.
+//! Measures how many octets each thread writes to the disk per octet of mail, including packing and
+//! compaction: `cargo bench -p sterna-storage --bench disk -- [messages] [octets each] [tasks]`.
 //!
-//! Bodies are random octets, so compression has no effect. The numbers are the kernel's counts for each
-//! thread (dirtied pages, so a page that is synced twice counts twice). The file system's own journal is not
-//! included.
+//! Bodies are random octets, so compression has no effect. The numbers come from the kernel, which counts the
+//! pages that each thread dirties. A page that is synced twice therefore counts twice. The file system's own
+//! journal is not included.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]

@@ -1,6 +1,7 @@
-//! Speed of the mail store on the local engine and a real disk: `cargo bench -p sterna-storage --bench
-//! mailstore`. Prints one line per measurement. With `-- memory` it measures the memory for a million
-//! messages in a thousand mailboxes of one account instead, with `-- memory 10` for ten million.
+//! Speed of the mail store on the local engine and a real disk:
+//! `cargo bench -p sterna-storage --bench mailstore`. Prints one line per measurement. With `-- memory` it
+//! instead measures the memory needed for a million messages in a thousand mailboxes of one account.
+//! `-- memory 10` does the same for ten million messages.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]

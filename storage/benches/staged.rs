@@ -1,5 +1,5 @@
-//! Commit latencies after a start with many staged bodies: `cargo bench -p sterna-storage --bench staged --
-//! [gigabytes] [folder]`.
+//! Measures commit latencies after the store is opened with many staged bodies:
+//! `cargo bench -p sterna-storage --bench staged -- [gigabytes] [folder]`.
 //!
 //! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. Each
 //! body stays in the log. The scan of all log files begins one minute after the start. Prints a line every
@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 
 use sterna_storage::kv::{Database, LocalConfig, LocalEngine, Transaction};
 
-/// A tenth of a usual message.
+/// A tenth of the size of a typical message.
 const BODY_OCTETS: usize = 2_048;
 /// A tenth of the usual size.
 const LOG_FILE_OCTETS: u64 = (32 << 20) / 10;
-/// Bodies in one transaction while the store is filled.
+/// Number of bodies per transaction while the store is being filled.
 const BATCH: u64 = 1_000;
-/// Writers after the start, each with a commit every 20 ms.
+/// Number of writers during the measurement. Each commits every 20 ms.
 const WRITERS: u64 = 10;
 /// How long commits are measured.
 const MEASURED: Duration = Duration::from_secs(240);

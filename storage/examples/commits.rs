@@ -1,5 +1,6 @@
-//! Durable commits per second of the local engine, and of a plain file with one write and one fdatasync for
-//! each batch: `cargo run --release -p sterna-storage --example commits [folder] [seconds]`.
+//! Measures durable commits per second for the local engine and, as a baseline, for a plain file with one
+//! write and one fdatasync per batch:
+//! `cargo run --release -p sterna-storage --example commits [folder] [seconds]`.
 #![allow(clippy::print_stdout)]
 
 use std::fs::File;

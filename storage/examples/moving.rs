@@ -1,5 +1,6 @@
-//! Speed at which a migration copies and compares metadata, from disk to disk: `cargo run --release -p
-//! sterna-storage --example moving -- [pairs]`. A message has about ten pairs of 120 octets on average.
+//! Speed at which a migration copies and compares metadata, from disk to disk:
+//! `cargo run --release -p sterna-storage --example moving -- [pairs]`. A message has about ten key-value
+//! pairs, which average 120 octets.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
@@ -11,7 +12,7 @@ use rand::{Rng, RngCore};
 use sterna_storage::kv::{Database, LocalConfig, LocalEngine};
 use sterna_storage::migrate::{InstallationDatabases, MetadataMigration, PassProgress};
 
-/// Pairs that one transaction writes to the source.
+/// Number of pairs that one transaction writes to the source.
 const TOGETHER: u64 = 2_000;
 
 async fn open(folder: &std::path::Path, name: &str) -> InstallationDatabases {

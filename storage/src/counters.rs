@@ -1,4 +1,4 @@
-//! Counters that all nodes share and that expire after an hour or two, such as those of rate limits.
+//! Counters that all nodes share, for example for rate limits. Each count expires after one to two hours.
 //!
 //! Nodes count in memory and add their sums here from time to time, so that no request waits for a commit.
 
@@ -9,7 +9,7 @@ use crate::kv::{Database, KeyRange, KeyWriter, Transaction};
 use crate::types::{OperationId, Timestamp};
 use crate::{Error, Result};
 
-/// Length of a window. A total covers the present window and the one before.
+/// Length of a window. A total covers the current and the previous window.
 const WINDOW_MS: i64 = 60 * 60 * 1000;
 
 /// Counters by key. Cheap to clone.
@@ -19,14 +19,14 @@ pub struct SharedCounters {
 }
 
 impl SharedCounters {
-    /// Uses this database.
+    /// Creates a handle on the counters in this database.
     pub fn new(database: Database) -> Self {
         Self { database }
     }
 
-    /// Adds to counters, and returns their totals of the last one to two hours, in the same order. If the
-    /// result of the commit is unknown, the additions may have been applied, so the caller should not repeat
-    /// them.
+    /// Adds to counters, and returns their totals over the last one to two hours, in the order of `changes`.
+    /// If the result of the commit is unknown, the additions may have been applied, so the caller should not
+    /// repeat them.
     pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
         let add = async |tx: &mut Transaction| {
             let (now, mut totals) = (window(tx.now().await?), Vec::with_capacity(changes.len()));
@@ -40,7 +40,7 @@ impl SharedCounters {
         self.database.run(add).await
     }
 
-    /// Returns a total of the last one to two hours.
+    /// Returns a counter's total over the last one to two hours.
     pub async fn total(&self, id: OperationId) -> Result<i64> {
         let mut tx = self.database.begin();
         let now = window(tx.now().await?);

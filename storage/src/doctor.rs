@@ -30,11 +30,11 @@ pub(crate) const CHECKS: &[crate::fuzzing::Check] = &[
 pub struct LastRun {
     /// When it started, by the wall clock.
     pub started: Timestamp,
-    /// The same moment by the store clock.
+    /// When it started, by the store clock.
     pub started_in_store: Timestamp,
     /// The node that ran it; `None` outside a cluster.
     pub node: Option<u64>,
-    /// Number of domains and domain aliases that it checked.
+    /// Number of domains and alias domains that it checked.
     pub domains: u64,
 }
 
@@ -54,7 +54,7 @@ pub struct StoredFinding {
     pub id: String,
     /// What was checked.
     pub check: String,
-    /// The outcome of the check, under its name in the API.
+    /// The outcome of the check, as the admin API names it.
     pub state: String,
     /// What was found.
     pub text: String,
@@ -62,16 +62,16 @@ pub struct StoredFinding {
     pub cure: String,
     /// Number of runs in a row with this result.
     pub runs: u32,
-    /// Whether it has lasted long enough for an alert.
+    /// Whether the finding has persisted long enough for an alert.
     pub is_confirmed: bool,
 }
 
-/// A finding that no longer counts as a problem.
+/// An administrator's acceptance of a finding. An accepted finding no longer counts as a problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acceptance {
     /// Id of the finding.
     pub id: String,
-    /// Its domain or host.
+    /// The domain or host that the finding concerns.
     pub subject: String,
     /// What was checked.
     pub check: String,
@@ -104,7 +104,7 @@ pub struct DoctorStore {
 }
 
 impl DoctorStore {
-    /// Uses this database.
+    /// Creates a handle on the results in this database.
     pub fn new(database: Database) -> Self {
         Self { database }
     }
@@ -114,12 +114,12 @@ impl DoctorStore {
         self.database.now().await
     }
 
-    /// Returns the lease for runs. The arguments are those of [`Lease::new`].
+    /// Returns the lease of the node that runs the checks. The arguments are those of [`Lease::new`].
     pub fn lease(&self, node_id: Option<u64>, single_node: bool) -> Lease {
         Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
     }
 
-    /// Returns the last run; `None` before the first.
+    /// Returns the last run; `None` if no run has finished yet.
     pub async fn last_run(&self) -> Result<Option<LastRun>> {
         self.load(&prefix(LAST_RUN)).await
     }
@@ -150,8 +150,8 @@ impl DoctorStore {
         self.page(FINDINGS, after, limit).await
     }
 
-    /// Replaces the findings about a subject, and deletes the acceptances with the ids `outdated`. Findings that exceed
-    /// [`limits::VALUE_OCTETS`] are left out, from the end of the list.
+    /// Replaces the findings about a subject, and deletes the acceptances with the ids `outdated`. If the
+    /// record would exceed [`limits::VALUE_OCTETS`], findings are dropped from the end of the list.
     pub async fn replace(&self, mut found: SubjectFindings, outdated: &[String]) -> Result<()> {
         let mut value = found.encode();
         while value.len() > limits::VALUE_OCTETS && found.findings.pop().is_some() {
@@ -183,7 +183,8 @@ impl DoctorStore {
         self.page(ACCEPTANCE, None, limits::ACCEPTED_FINDINGS).await
     }
 
-    /// Stores an acceptance, or replaces the one with its id. `TooLarge` beyond [`limits::ACCEPTED_FINDINGS`].
+    /// Stores an acceptance, or replaces the acceptance with the same id. `TooLarge` if there would be more
+    /// than [`limits::ACCEPTED_FINDINGS`].
     pub async fn accept(&self, acceptance: &Acceptance) -> Result<()> {
         let accept = async |tx: &mut Transaction| {
             let own = key(ACCEPTANCE, &acceptance.id);

@@ -1,5 +1,5 @@
-//! Creates, syncs and locks folders so that they survive a power loss. Code that creates a file must itself
-//! sync the folder that contains it.
+//! Creates and syncs folders so that they survive a power loss, and locks folders. Code that creates a file
+//! must itself sync the folder that contains the file.
 
 use std::fs::{self, File};
 use std::io;
@@ -10,8 +10,8 @@ use rustix::io::Errno;
 
 use crate::{Error, Result};
 
-/// Creates a folder with its missing parents, durably. An existing folder's name is synced too: the process
-/// that created it may have been killed before its sync.
+/// Creates a folder with its missing parents, durably. If the folder already exists, its parent is synced
+/// anyway, because the process that created the folder may have been killed before syncing.
 pub fn create_folder(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return sync_folder(parent(path));
@@ -64,7 +64,7 @@ pub(crate) fn disk_has_free(path: &Path, octets: u64) -> bool {
 /// Whether this many octets can be written to the folder now, according to the disk's free space and all
 /// quotas.
 pub(crate) fn has_free_space(path: &Path, octets: u64) -> bool {
-    // Checked first: a failing `fallocate` may use up all space that is left.
+    // Free space is checked first, because a failing `fallocate` may use up all the space that is left.
     if !disk_has_free(path, octets) {
         return false;
     }
@@ -74,6 +74,6 @@ pub(crate) fn has_free_space(path: &Path, octets: u64) -> bool {
         allocated => allocated.map_err(io::Error::from),
     };
     let allocated = File::create(&probe).and_then(allocate);
-    // If the probe cannot be removed, the folder is not writable either.
+    // If the probe file cannot be removed, the folder does not count as writable.
     allocated.is_ok() & fs::remove_file(&probe).is_ok()
 }

@@ -34,7 +34,7 @@ pub enum Error {
     /// The commit may or may not have happened. Retry with the same operation id.
     #[error("commit result unknown")]
     CommitUnknown,
-    /// A limit of [`crate::limits`] is exceeded; the text names the limit, the actual size and the maximum.
+    /// A limit in [`crate::limits`] is exceeded; the text names the limit, the actual size and the maximum.
     #[error("too large: {0}")]
     TooLarge(Cow<'static, str>),
     /// The quota of the account or domain is exceeded.
@@ -43,7 +43,7 @@ pub enum Error {
     /// A bounded queue or memory budget is full. Retry later; nothing was changed.
     #[error("overloaded: {0}")]
     Overloaded(Cow<'static, str>),
-    /// A disk or file system quota is full. Retry later; nothing was changed.
+    /// A disk is full, or a file system quota is exhausted. Retry later; nothing was changed.
     #[error("no room left: {0}")]
     DiskFull(Cow<'static, str>),
     /// A device or service does not respond (disk error, bucket unreachable). Retry later; nothing was

@@ -1,4 +1,4 @@
-//! Mail that a backup region holds, and whether the primary region answers.
+//! Metrics of a backup region: the mail that it holds, and whether the primary region is available.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use crate::cluster::Standby;
 use crate::limits;
 
-/// Describes the metrics, and creates those that alerts refer to. Outside a backup region they stay at zero.
+/// Describes the metrics, and creates the ones that alerts refer to. Outside a backup region the values stay
+/// at zero.
 pub(super) fn describe() {
     describe_gauge!("sterna_primary_available", "1 if the primary region answers this backup region");
     describe_gauge!("sterna_held_messages", "Messages that this backup region holds for the primary one");
@@ -37,7 +38,8 @@ pub(super) fn describe() {
     }
 }
 
-/// Measures at intervals, forever. Logs a warning each day while mail has been held for a long time.
+/// Updates the metrics periodically and never returns. Logs a warning each day while mail has been held for a
+/// long time.
 pub(crate) async fn watch(mx: BackupMx, directory: Directory, standby: Option<Arc<Standby>>) {
     let (began, mut warned) = (Instant::now(), None);
     loop {

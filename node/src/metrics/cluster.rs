@@ -1,4 +1,4 @@
-//! State of this node's Raft groups.
+//! Metrics of this node's Raft groups.
 
 use metrics::{describe_gauge, gauge};
 use sterna_storage::raft::{Group, Role};
@@ -30,7 +30,7 @@ pub(super) fn describe() {
     );
 }
 
-/// Reads the state of a group.
+/// Updates the metrics of a Raft group from its current state.
 pub(super) fn measure(group: &Group) {
     let (status, name) = (group.status(), group.name().to_owned());
     for (role, text) in ROLES {

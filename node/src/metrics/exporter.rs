@@ -21,7 +21,7 @@ pub struct MetricsExporter {
 }
 
 impl MetricsExporter {
-    /// Installs the recorder of this process, once. To be called before the stores open, because the stores
+    /// Installs the recorder of this process, once. Call this before the stores open, because the stores
     /// create their counters when they open.
     pub fn install(health: Readiness) -> anyhow::Result<Self> {
         let builder = PrometheusBuilder::new().set_buckets(&sterna_storage::metrics::DURATION_BUCKETS)?;
@@ -32,12 +32,12 @@ impl MetricsExporter {
         Ok(Self { recorder: handle, health, node: Arc::default() })
     }
 
-    /// Adds the states of the stores to the page.
+    /// Adds the state of the node's stores to the metrics page.
     pub(crate) fn set_node(&self, node: MeasuredNode) {
         self.node.get_or_init(|| node);
     }
 
-    /// Returns the page.
+    /// Returns the metrics page.
     pub fn render(&self) -> String {
         gauge!("sterna_ready").set(f64::from(u8::from(self.health.is_ready())));
         gauge!("sterna_mx_open").set(f64::from(u8::from(*self.health.is_mx_open().borrow())));
@@ -48,8 +48,8 @@ impl MetricsExporter {
         self.recorder.render()
     }
 
-    /// Adds recorded durations to their histograms at intervals, forever. Each duration takes memory until it
-    /// is added.
+    /// Periodically moves recorded durations into their histograms, and never returns. Each duration takes up
+    /// memory until it has been moved.
     pub(crate) async fn run_upkeep(self) {
         loop {
             tokio::time::sleep(limits::METRICS_UPKEEP_INTERVAL).await;
@@ -58,8 +58,8 @@ impl MetricsExporter {
     }
 }
 
-/// Describes all metrics to the recorder, and creates those that may stay at zero. `docs/reference/metrics.md` is generated
-/// from it.
+/// Describes all metrics to the recorder, and creates the ones that may stay at zero.
+/// `docs/reference/metrics.md` is generated from these descriptions.
 pub fn describe() {
     sterna_storage::metrics::describe();
     sterna_gateway::metrics::describe();

@@ -1,8 +1,8 @@
-//! Metrics in the Prometheus text format, served on the monitoring port. Events are counted where they happen,
-//! through the facade `metrics`; states are read when the page is requested.
+//! Metrics in the Prometheus text format, served on the monitoring port. Events are counted where they
+//! happen, through the `metrics` crate. Current state is read when the page is requested.
 //!
 //! Reading order: `exporter` (the recorder of the process, and the page), `process`, `stores` and `cluster`
-//! (states), `queue` and `backup` (measured in the background).
+//! (current state), `queue` and `backup` (measured in the background).
 
 mod backup;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Metrics of the process and its build, with the names that Prometheus' client libraries use.
+//! Metrics of the process and its build, under the names that Prometheus' client libraries use.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! Length and age of the mail queue. Counting reads all of its entries, so it is done in the background and
-//! not for each request of the page.
+//! Metrics for the length and age of the mail queue. Counting has to read every queue entry, so it runs in
+//! the background and not on each scrape.
 
 use metrics::{describe_gauge, gauge};
 use sterna_storage::queue::Queue;
@@ -14,7 +14,7 @@ pub(super) fn describe() {
     describe_gauge!("sterna_queue_oldest_age_seconds", "Age of the oldest message in the queue");
 }
 
-/// Counts the queue at intervals, forever.
+/// Counts the queue's entries periodically and never returns.
 pub(crate) async fn watch(queue: Queue) {
     loop {
         let began = Instant::now();

@@ -1,4 +1,5 @@
-//! State of a running node: connections, bucket, certificates, and in a cluster its Raft groups.
+//! Metrics for the state of a running node: its connections, bucket and certificates, and in a cluster its
+//! Raft groups.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,13 +15,13 @@ use super::cluster;
 use crate::acme::Acme;
 use crate::cluster::ClusterNode;
 
-/// The parts of a node that are read for each page.
+/// The parts of a node that are read on each scrape.
 pub(crate) struct MeasuredNode {
     /// Connections of each listener, by its role.
     pub(crate) connections: Vec<(&'static str, ConnectionLimits)>,
     pub(crate) bodies: BodyStore,
     pub(crate) tls: ServerTls,
-    /// Orders certificates; `None` unless configured.
+    /// The ACME client, which orders certificates; `None` unless configured.
     pub(crate) acme: Option<Acme>,
     /// The data folder.
     pub(crate) data: PathBuf,
@@ -66,7 +67,7 @@ pub(super) fn describe() {
 }
 
 impl MeasuredNode {
-    /// Reads all states.
+    /// Updates the metrics from the node's current state.
     pub(super) fn measure(&self) {
         let mut roles = BTreeMap::new();
         for (role, connections) in &self.connections {

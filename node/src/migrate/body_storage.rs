@@ -8,7 +8,7 @@ use sterna_storage::bodies::{BodyStore, Bucket, BucketConfig};
 
 use crate::config::{Config, MetadataEngine};
 
-/// Location of bodies.
+/// Where message bodies are stored.
 pub(super) enum BodyStorage {
     Folder(PathBuf),
     Bucket(Box<BucketConfig>),
@@ -22,7 +22,7 @@ impl BodyStorage {
         }
     }
 
-    /// Whether both are the same location, whatever credentials they use.
+    /// Whether `self` and `other` are the same location, even if their credentials differ.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Folder(one), Self::Folder(other)) => is_same_folder(one, other),
@@ -37,7 +37,7 @@ impl BodyStorage {
         }
     }
 
-    /// Opens the location of the old installation. A missing folder is an error and is not created.
+    /// Opens the body storage of the old installation. A missing folder is an error and is not created.
     pub(super) async fn source(&self, config: &Config) -> anyhow::Result<Bucket> {
         let path = match self {
             Self::Bucket(bucket) => return Ok(Bucket::connect(bucket)?),
@@ -53,8 +53,8 @@ impl BodyStorage {
         })
     }
 
-    /// Opens the location of the new installation. A folder is marked as shared between nodes; in a data
-    /// folder this mark has no effect.
+    /// Opens the body storage of the new installation. A folder is always treated as shared between nodes, so
+    /// it gets an ownership marker. That marker has no effect inside a node's data folder.
     pub(super) async fn target(&self) -> anyhow::Result<Bucket> {
         match self {
             Self::Bucket(bucket) => Ok(Bucket::connect(bucket)?),
@@ -65,12 +65,12 @@ impl BodyStorage {
     }
 }
 
-/// Opens the bodies of the installation that `config` describes.
+/// Opens the body storage of the installation that `config` describes.
 pub(crate) async fn stored_bodies(config: &Config) -> anyhow::Result<Bucket> {
     BodyStorage::of(config).source(config).await
 }
 
-/// Whether both paths are the same folder. A folder that does not exist yet is compared by its path.
+/// Whether the two paths lead to the same folder. A folder that does not exist yet is compared by its path.
 pub(super) fn is_same_folder(one: &Path, other: &Path) -> bool {
     let whole = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     whole(one) == whole(other)

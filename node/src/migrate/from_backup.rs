@@ -1,5 +1,5 @@
-//! `sterna backup restore --all`: fills an empty installation from a backup, as a migration does from another
-//! installation. Can be repeated after an interruption.
+//! `sterna backup restore --all`: fills an empty installation from a backup, in the same way that a migration
+//! fills it from another installation. The command can be repeated after an interruption.
 
 use anyhow::Context;
 use sterna_storage::backup::{BackupContents, BackupSummary};
@@ -22,8 +22,8 @@ pub(crate) struct RestoredInstallation {
 }
 
 /// Restores the latest backup made at or before `at` into the installation that `config` names. That
-/// installation must be empty, apart from its cluster key. The next start skips the ids that were used since
-/// the backup.
+/// installation must be empty, apart from its cluster key. At its next start, the server skips the ids that
+/// may have been assigned since the backup.
 pub(crate) async fn restore_all(
     config: &Config,
     at: Option<Timestamp>,

@@ -39,7 +39,7 @@ impl Installation {
         opened.with_context(|| format!("opening the existing installation, {}", Name(config)))
     }
 
-    /// Opens the new installation. Creates its cluster if the configuration needs one.
+    /// Opens the new installation. Creates its cluster if the configuration describes a cluster.
     pub(super) async fn target(config: &Config, key: &Secret<[u8; 32]>) -> anyhow::Result<Self> {
         let data = &config.server.data;
         data_folder::make_folder(data)
@@ -117,7 +117,7 @@ pub(super) fn is_same(old: &Config, new: &Config) -> bool {
         }
 }
 
-/// Describes an installation in messages.
+/// Formats a description of an installation for messages to the operator.
 pub(super) struct Name<'a>(pub(super) &'a Config);
 
 impl fmt::Display for Name<'_> {

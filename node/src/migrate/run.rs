@@ -1,4 +1,5 @@
-//! Runs a migration: copies objects and metadata, compares them, and switches to the new installation.
+//! Runs a migration: copies objects and metadata, compares the copies with the originals, and switches to the
+//! new installation.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,29 +24,30 @@ use crate::{cluster_key, limits};
 /// Progress of a migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MigrationProgress {
-    /// Objects done so far, and all objects.
+    /// Objects processed so far, and the totals of all objects.
     Objects(ObjectProgress, ObjectTotals),
-    /// Keys done so far, and their total if it is known.
+    /// Keys processed so far, and the total number of keys if it is known.
     Keys(PassProgress, Option<u64>),
-    /// Bodies checked in their new location.
+    /// Number of bodies checked so far in their new location.
     Bodies(u64),
-    /// Checking that no server of the old installation runs.
+    /// The migration is checking that no server is running on the old installation.
     Listening,
 }
 
-/// Receives the progress.
+/// Callback that receives progress reports.
 pub type Watcher<'a> = &'a (dyn Fn(MigrationProgress) + Send + Sync);
 
 /// Result of a run.
 #[derive(Debug)]
 pub enum MigrationResult {
-    /// Everything that can be copied while the old servers run is copied.
+    /// The run has copied everything that can be copied while the old servers are running.
     Ahead,
-    /// An earlier run had completed the migration.
+    /// An earlier run has already completed the migration.
     Before,
-    /// The old installation is closed and the new one may serve.
+    /// This run has completed the migration: the old installation is retired, and the new one may serve
+    /// clients.
     Now {
-        /// Checksums of the old and the new installation, unless an earlier run compared them.
+        /// Checksums of the old and the new installation, or `None` if an earlier run has compared the two.
         sums: Option<(Vec<SubspaceChecksum>, Vec<SubspaceChecksum>)>,
         /// Objects in the new location, if this run has moved bodies.
         objects: Option<ObjectTotals>,
@@ -58,9 +60,10 @@ pub struct Migration<'a> {
     pub old: &'a Config,
     /// Configuration of the new installation.
     pub new: &'a Config,
-    /// File of the new configuration, shown when a server is started on the old installation.
+    /// Path of the new configuration file. It is shown in the error if a server is started on the old
+    /// installation.
     pub new_file: String,
-    /// Copies only what can be copied while the old servers run.
+    /// Whether to copy only what can be copied while the old servers are running.
     pub precopy: bool,
 }
 
@@ -76,8 +79,8 @@ impl Migration<'_> {
         if installation::is_same(self.old, self.new) {
             bail!("both configurations use the same metadata, {}: the new one needs its own", Name(self.old));
         }
-        // Other processes can read FoundationDB while servers run; the other engines are locked by one
-        // process.
+        // Other processes can read FoundationDB while servers are running. With the other engines, a single
+        // process locks the data.
         let is_open_to_all = self.old.metadata.engine == MetadataEngine::FoundationDb;
         let source = match self.precopy && !is_open_to_all {
             true => None,
@@ -123,7 +126,7 @@ impl Migration<'_> {
     }
 }
 
-/// A run between two open installations.
+/// One run of a migration, with both installations open.
 struct MigrationRun<'a> {
     journey: &'a Migration<'a>,
     mover: MetadataMigration,
@@ -157,7 +160,7 @@ impl MigrationRun<'_> {
         }
     }
 
-    /// Copies what can be copied while servers run.
+    /// Copies what can be copied while the old servers are running.
     async fn ahead(
         mut self,
         source: Option<InstallationDatabases>,
@@ -171,7 +174,7 @@ impl MigrationRun<'_> {
         Ok(MigrationResult::Ahead)
     }
 
-    /// Copies everything, compares it, and switches to the new installation.
+    /// Copies everything, compares the copy with the original, and switches to the new installation.
     async fn migrate(
         mut self,
         source: &InstallationDatabases,
@@ -191,8 +194,8 @@ impl MigrationRun<'_> {
     async fn sync_metadata(&mut self) -> anyhow::Result<PassResult> {
         let (known, watcher) = (AtomicU64::new(0), self.watcher);
         let told_keys = |stand: &PassProgress| {
-            // The first pass of a run may only finish a pass of an earlier run, so the total is known only
-            // from the second pass on.
+            // The first pass of a run may cover only the rest of a pass that an earlier run began. The total
+            // number of keys is therefore known only from the second pass on.
             let before = if stand.pass > 1 { known.load(Ordering::Relaxed) } else { 0 };
             watcher(MigrationProgress::Keys(*stand, (before >= stand.pairs).then_some(before)));
             known.fetch_max(stand.pairs, Ordering::Relaxed);
@@ -200,8 +203,8 @@ impl MigrationRun<'_> {
         self.mover.copy_until_equal(&told_keys).await.map_err(into_anyhow)
     }
 
-    /// Copies all objects and returns what the new location contains. If no servers run, both locations must
-    /// contain the same.
+    /// Copies all objects and returns the totals of the new location. If no servers are running, the totals
+    /// of both locations must be equal.
     async fn relocate(
         &self,
         source: Option<&InstallationDatabases>,
@@ -220,7 +223,7 @@ impl MigrationRun<'_> {
         relocation.run(&|done| watcher(MigrationProgress::Objects(*done, all))).await.map_err(into_anyhow)?;
         let there = relocation.stock(Side::Source).await.map_err(into_anyhow)?;
         let here = relocation.stock(Side::Target).await.map_err(into_anyhow)?;
-        // Objects change while servers run.
+        // The totals may differ during a pre-copy, because running servers add and delete objects.
         if !self.journey.precopy && there != here {
             bail!(
                 "the old location has {} objects of {} octets, the new one {} of {}: run this again",
@@ -233,8 +236,8 @@ impl MigrationRun<'_> {
         Ok(Some(here))
     }
 
-    /// Returns the servers' heartbeats in the old installation once none of them changes. Only FoundationDB
-    /// needs this wait: other engines are locked by this process.
+    /// Returns the heartbeats of the old installation's servers, and fails if one of them changes during a
+    /// short wait. Only FoundationDB needs the wait, because this process has locked any other engine.
     async fn check_no_servers(&self) -> anyhow::Result<BTreeMap<Bytes, Bytes>> {
         let seen = self.mover.heartbeats().await.map_err(into_anyhow)?;
         if self.journey.old.metadata.engine != MetadataEngine::FoundationDb || seen.is_empty() {
@@ -254,7 +257,7 @@ impl MigrationRun<'_> {
     }
 
     /// Checks that every message's body is in the new location. Bodies that were already missing in the old
-    /// one are only logged.
+    /// location are only logged.
     async fn verify_bodies(&self, old: &Database) -> anyhow::Result<()> {
         let Some(objects) = &self.objects else { return Ok(()) };
         let here = self.lost(self.mover.progress_db(), &objects.target).await.map_err(into_anyhow)?;
@@ -299,8 +302,8 @@ pub async fn undo(old: &Config) -> anyhow::Result<()> {
     outcome
 }
 
-/// Converts an error for the operator. If its text already says what to do, the kind of error is omitted. If
-/// the run can be repeated, a hint says so.
+/// Converts an error for the operator. If the error's text already says what to do, the prefix that names the
+/// kind of error is omitted. If the run can be repeated, adds a hint that says so.
 pub(super) fn into_anyhow(error: Error) -> anyhow::Error {
     match error {
         Error::Invalid(text) => anyhow::Error::msg(text),

@@ -33,20 +33,20 @@ use crate::limits::{POP3_BUDGET_TIMEOUT, POP3_OUTPUT_OCTETS, POP3_RETRIEVAL_OCTE
 pub struct Pop3Context {
     /// This server's name, for the greeting and the reply to QUIT.
     pub host_name: String,
-    /// Timeout from the connection to a successful login.
+    /// Maximum time from connecting to a successful login.
     pub login_timeout: Duration,
-    /// Timeout between commands; the session then ends without deleting messages. RFC 1939 §3 requires at
-    /// least 10 minutes.
+    /// Timeout between commands. When it expires, the session ends without deleting messages. RFC 1939 §3
+    /// requires at least 10 minutes.
     pub idle_timeout: Duration,
-    /// Timeout for sending, while the client reads nothing.
+    /// How long a write may block while the client reads nothing.
     pub write_timeout: Duration,
     /// Networks from which clients may log in without TLS.
     pub trusted_networks: Vec<Network>,
-    /// Certificates for STLS; `None` if it is not offered.
+    /// Certificates for STLS; `None` if STLS is not offered.
     pub tls: Option<ServerTls>,
     /// Verifies logins.
     pub authenticator: Authenticator,
-    /// Used to check the accounts of open sessions.
+    /// The directory of accounts, used to check that the account of an open session may still log in.
     pub directory: Directory,
     /// Store of all mailboxes.
     pub store: MailStore,
@@ -54,7 +54,7 @@ pub struct Pop3Context {
     pub locks: MaildropLocks,
     /// Memory budget of the node.
     pub budget: MemoryBudget,
-    /// Graceful shutdown of the server.
+    /// Signals the graceful shutdown of the server.
     pub drain: Drain,
 }
 
@@ -78,7 +78,7 @@ struct Driver {
     decoder: LineDecoder,
     input: BytesMut,
     output: BytesMut,
-    // Timeout for the next command, or for the login.
+    // Deadline for the next command, or for completing the login.
     deadline: Instant,
     opened: Option<OpenMaildrop>,
 }
@@ -125,14 +125,14 @@ impl Driver {
                 let step = self.session.handle(&line, &mut self.output);
                 let flow = self.take(step).await?;
                 if flow == Flow::Close {
-                    // Unlocks before the reply to QUIT, because the client may log in at another node right
-                    // after the reply.
+                    // The maildrop is unlocked before the reply to QUIT, because the client may log in at
+                    // another node right after the reply.
                     self.unlock().await;
                     return self.flush().await;
                 }
                 self.flush_if_full().await?;
                 self.command_done();
-                // Pipelined input never blocks the task: yield to other tasks here.
+                // Reading pipelined input never suspends this task, so yield to other tasks here.
                 tokio::task::consume_budget().await;
             }
             self.flush().await?;
@@ -148,9 +148,9 @@ impl Driver {
         }
     }
 
-    /// Returns whether the session must end because its account was deleted, disabled or changed its
-    /// password. Then an error is sent, and no message is removed. The account is read again only after the
-    /// directory has changed.
+    /// Returns whether the session must end because its account was deleted or disabled, or its password was
+    /// changed. In that case an error is sent, and no message is removed. The account is read again only
+    /// after the directory has changed.
     async fn is_revoked(&mut self) -> bool {
         let directory = &self.runtime.directory;
         let version = directory.version();
@@ -177,8 +177,8 @@ impl Driver {
         }
     }
 
-    /// Waits for input without holding a buffer; returns whether the session continues. At the deadline it
-    /// ends without a reply (RFC 1939 §3), even if the client sends commands without pause.
+    /// Waits for input without holding a buffer; returns whether the session continues. At the deadline the
+    /// session ends without a reply (RFC 1939 §3), even if the client sends commands without pause.
     async fn receive(&mut self) -> io::Result<bool> {
         if Instant::now() >= self.deadline {
             return Err(io::ErrorKind::TimedOut.into());
@@ -207,8 +207,8 @@ impl Driver {
         }
     }
 
-    /// Runs a step. Its futures are boxed: each session's task is as large as its largest future, and most
-    /// sessions only wait for their client.
+    /// Runs a step. The futures of the steps are boxed, because a session's task takes as much memory as its
+    /// largest future, while most sessions only wait for their client.
     async fn take(&mut self, step: Step) -> io::Result<Flow> {
         match step {
             Step::Continue => {}
@@ -273,7 +273,8 @@ impl Driver {
         };
         match opened {
             Ok((opened, maildrop)) => {
-                // This is never refused, because the maildrop lock allows the account only one connection.
+                // The account's connection limit is never exceeded here, because the maildrop lock allows
+                // only one POP3 connection per account.
                 let _ = self.connection.count_for_account(opened.account.id);
                 self.opened = Some(opened);
                 self.session.login_succeeded(maildrop, &mut self.output);
@@ -364,7 +365,7 @@ impl Driver {
     }
 }
 
-/// Waits until the directory has changed. Before login it waits forever.
+/// Waits until the directory has changed. Before login, never returns.
 async fn changed(changes: Option<&mut watch::Receiver<()>>) {
     if let Some(changes) = changes
         && changes.changed().await.is_ok()

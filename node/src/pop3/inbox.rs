@@ -21,8 +21,8 @@ pub(super) struct Inbox {
 }
 
 impl Inbox {
-    /// Opens INBOX and lists its messages. Beyond [`POP3_MESSAGES`], the newest ones are left for a later
-    /// session.
+    /// Opens INBOX and lists its messages. If there are more than [`POP3_MESSAGES`], the newest ones are left
+    /// for a later session.
     pub(super) async fn open(store: &MailStore, account: AccountId) -> Result<(Self, Maildrop)> {
         let inbox = store.mailbox(account, &MailboxName::inbox()).await?;
         let mut messages = Vec::new();

@@ -1,7 +1,8 @@
 //! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account in the whole cluster. It does not block IMAP
 //! sessions and deliveries; a POP3 session sees INBOX as it was at login.
 //!
-//! A set in memory excludes the other sessions of this node, and a key in the store excludes the other nodes.
+//! The lock has two parts: an entry in an in-memory set keeps out the other sessions of this node, and a key
+//! in the store keeps out the other nodes.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -26,15 +27,15 @@ struct Inner {
     drain: Drain,
 }
 
-/// A held lock. If it is dropped without [`MaildropLock::release`], a task releases it.
+/// A held lock. If it is dropped without [`MaildropLock::release`], a background task releases it.
 pub(super) struct MaildropLock(Option<LocalLock>);
 
-/// An account's entry in this node's set of locks. It outlives the stored lock, so that a late unlock never
-/// releases the lock of a newer session.
+/// An account's entry in this node's set of locks. The entry is removed only after the lock in the store, so
+/// that a late unlock never releases the lock of a newer session.
 struct LocalLock {
     locks: Arc<Inner>,
     account: AccountId,
-    /// Whether the store may have the lock too.
+    /// Whether the lock may also be recorded in the store.
     is_stored: bool,
 }
 
@@ -70,7 +71,8 @@ impl MaildropLocks {
 }
 
 impl MaildropLock {
-    /// Releases the lock, so that the next login succeeds on any node. If the store fails or is slow, a task retries.
+    /// Releases the lock, so that the next login succeeds on any node. If the store fails or is slow, a
+    /// background task retries.
     pub(super) async fn release(mut self) {
         if let Some(local) = &self.0
             && let Ok(true) = tokio::time::timeout(POP3_UNLOCK_TIMEOUT, local.unlock_in_store()).await
@@ -92,7 +94,7 @@ impl Drop for MaildropLock {
             };
             tokio::select! {
                 () = retries => {}
-                // The shutdown deletes the heartbeat, which ends all locks of this process.
+                // The shutdown deletes the heartbeat, which releases all locks of this process.
                 () = drain.started() => {}
             }
         });
@@ -100,7 +102,7 @@ impl Drop for MaildropLock {
 }
 
 impl LocalLock {
-    /// Returns false if a retry is needed.
+    /// Releases the lock in the store. Returns false if a retry is needed.
     async fn unlock_in_store(&self) -> bool {
         let Inner { store, holder, .. } = &*self.locks;
         if self.is_stored

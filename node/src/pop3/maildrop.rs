@@ -10,7 +10,7 @@ pub struct Entry {
     pub uid: Uid,
     /// Size in octets as sent by RETR, without byte-stuffing.
     pub size_octets: u64,
-    // Marked by DELE; removed at QUIT.
+    // Whether DELE has marked the message. Marked messages are removed at QUIT.
     deleted: bool,
 }
 
@@ -70,7 +70,8 @@ impl Maildrop {
         Ok(&self.entries[position])
     }
 
-    /// Returns the first message that is not deleted and whose number is at least `number`, with its number.
+    /// Returns the number and the entry of the first message at or after `number` that is not marked as
+    /// deleted.
     pub fn first_from(&self, number: u32) -> Option<(u32, &Entry)> {
         let start = number.max(1) as usize - 1;
         let found = self.entries.get(start..)?.iter().position(|entry| !entry.deleted)?;

@@ -1,4 +1,4 @@
-//! What the admin API and the console get from the node.
+//! Builds the state that the admin API and the console need from the node.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use crate::host_records::HostRecords;
 use crate::http::{ApiState, RegionState, auth};
 use crate::jmap::JmapContext;
 
-/// Collects the state. On a node in a backup region, `backup` is the MX that accepts mail for the primary
-/// region.
+/// Builds the state of the admin API. On a node in a backup region, `backup` is the MX that accepts mail for
+/// the primary region.
 pub(super) fn api_state(
     config: &Config,
     runtime: &NodeContext,
@@ -80,8 +80,8 @@ fn doctor(config: &Config, runtime: &NodeContext) -> Arc<Doctor> {
     Doctor::new(DoctorStore::new(runtime.stores.mail_db.clone()), settings, node, is_alone)
 }
 
-/// Starts the daily checks, which use the state of the admin API. A backup region leaves them to the primary
-/// region.
+/// Starts the daily checks, which use the state of the admin API. In a backup region the checks do not run,
+/// because the primary region runs them.
 pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<ApiState>) {
     if admin.region.backup.is_some() {
         return;

@@ -1,5 +1,6 @@
-//! The parts of a node in a backup region that work without the primary region: the holding store, port 25, and the
-//! hand-over of held mail. They start before the other stores, which need the primary region, and stop after them.
+//! The parts of a node in a backup region that work without the primary region: the holding store, port 25,
+//! and the hand-over of held mail. These parts start before the other stores, which need the primary region,
+//! and stop after those stores.
 
 use std::sync::Arc;
 
@@ -58,7 +59,7 @@ impl BackupRegion {
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
-        // Whether this node votes is known only once the group `config` is readable.
+        // The node can know whether it is a voter only once the Raft group `config` is readable.
         if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
             return Ok(None);
         }
@@ -78,7 +79,7 @@ impl BackupRegion {
         let judge = listeners::judge(config, directory.clone())?;
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
-        // Observations for reports are not recorded here, because their store is in the primary region.
+        // Observations for reports are not recorded here, because they are stored in the primary region.
         let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
         let milters = Milters::new(&config.filters.milter);
         let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
@@ -94,7 +95,8 @@ impl BackupRegion {
         Ok(Some(region))
     }
 
-    /// Opens the port of the admin API with only the routes for regions. The other routes need all stores.
+    /// Opens the port of the admin API and serves only the routes that manage regions. The other routes need
+    /// all stores.
     pub(super) fn open_api(&mut self, parts: &BackupParts<'_>) -> anyhow::Result<()> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let (cluster, backup) = (Some(Arc::clone(cluster)), Some(self.mx.clone()));
@@ -106,8 +108,8 @@ impl BackupRegion {
         Ok(())
     }
 
-    /// As [`Self::start`], for the first start in a backup region. It first makes this node a learner of the
-    /// directory, which needs the primary region to be available.
+    /// Like [`Self::start`], for a node's first start in a backup region. Before that, makes this node a
+    /// learner of the directory's Raft group. The primary region must be available for this step.
     pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         while parts.cluster.is_backup() {
             if let Err(error) = parts.cluster.replicate_directory().await {
@@ -183,8 +185,8 @@ pub(super) async fn open_store(
     Ok(HoldingStore::new(database, bodies, queue))
 }
 
-/// Writes the replica of the directory to disk soon after each change, forever. If the node restarts while
-/// the primary region is unavailable, it reads the replica from disk.
+/// Writes the local replica of the directory of accounts to disk soon after each change, and never returns.
+/// The node needs that copy on disk if it restarts while the primary region is unavailable.
 async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     let mut persisted = None;
     loop {
@@ -197,7 +199,7 @@ async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     }
 }
 
-/// Deletes old results of operations at intervals, forever.
+/// Periodically deletes the expired results of idempotent operations, and never returns.
 async fn trim_results(database: Database) {
     loop {
         let trim = async { database.delete_expired_results(database.now().await?).await };

@@ -1,5 +1,6 @@
-//! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases, old results
-//! of operations, and old entries of the message trace and the audit log. Encrypts what earlier releases stored in plaintext.
+//! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases,
+//! old results of operations, and old entries of the message trace and the audit log. Also encrypts what
+//! earlier releases stored in plaintext.
 
 use sterna_storage::counters::SharedCounters;
 use sterna_storage::observations::ObservationStore;
@@ -17,9 +18,9 @@ use crate::limits;
 /// How long records are kept.
 #[derive(Clone, Copy)]
 pub(crate) struct Retentions {
-    /// Steps of messages.
+    /// Retention of the message trace.
     pub(crate) trace: Retention,
-    /// Changes made by administrators and users.
+    /// Retention of the audit log, which records changes made by administrators and users.
     pub(crate) audit: Retention,
 }
 
@@ -95,7 +96,7 @@ async fn remove_aliases(stores: &Stores) -> Result<()> {
     Ok(())
 }
 
-/// Queues deleted accounts in the mail store, whose workers then remove their mail.
+/// Reports deleted accounts to the mail store. Its workers then remove the mail of those accounts.
 async fn remove_accounts(stores: &Stores) -> Result<()> {
     loop {
         let deleted = stores.directory.deleted_accounts(None, limits::CLEANUP_BATCH).await?;
@@ -114,8 +115,8 @@ async fn remove_accounts(stores: &Stores) -> Result<()> {
     }
 }
 
-/// Destroys the keys of deleted domains after [`limits::DOMAIN_KEY_RETENTION`]: until then, the queue may
-/// contain messages from their users.
+/// Destroys the keys of deleted domains after [`limits::DOMAIN_KEY_RETENTION`]. The delay is needed because
+/// the queue may still contain messages from the users of those domains.
 async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
     for (domain, deleted) in stores.directory.deleted_domains().await? {
         if now.since(deleted) >= limits::DOMAIN_KEY_RETENTION {

@@ -1,5 +1,5 @@
-//! What the listeners for mail clients and servers share: a connection limit, and how they learn the
-//! addresses of clients behind load balancers.
+//! State that all listeners for mail clients and mail servers share: a connection limit, and the settings for
+//! finding the address of a client behind a load balancer.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use sterna_gateway::net::{AddressMonitor, ConnectionLimits, Listener, ProxyProto
 use super::open_files;
 use crate::config::{Config, ProxyProtocolSection};
 
-/// Admission of connections to all listeners for mail clients and servers.
+/// Admission control for all listeners that serve mail clients and mail servers.
 pub(super) struct ClientAdmission {
-    /// Limit of all their connections together.
+    /// Limit on the connections of all these listeners together.
     connections: ConnectionLimits,
-    /// Networks without a connection limit per source.
+    /// Networks that are exempt from the connection limit per source.
     shared_sources: Arc<[Network]>,
     monitor: AddressMonitor,
     balancers: Arc<ProxyProtocol>,
@@ -35,8 +35,8 @@ impl ClientAdmission {
         permits.with_shared_sources(Arc::clone(&self.shared_sources)).with_shared_total(&self.connections)
     }
 
-    /// Makes the listener of this port read PROXY headers, where they are configured, and report client
-    /// addresses to the monitor.
+    /// Makes the listener report client addresses to the monitor, and read PROXY headers if they are
+    /// configured for this port.
     pub(super) fn apply(&self, listener: Listener, port: u16) -> Listener {
         let listener = listener.monitored_by(self.monitor.clone());
         match self.settings.applies_to(port) {

@@ -1,4 +1,4 @@
-//! A port that closes while its service does not work, so that clients connect to another server.
+//! A port that is closed while its service is unavailable, so that clients connect to another server.
 
 use std::io;
 
@@ -7,8 +7,8 @@ use tokio::sync::watch;
 
 use crate::limits;
 
-/// Serves the port while `is_open`, until the shutdown. While it is closed, the system refuses connections;
-/// sessions that were accepted before continue. `bind` opens the port again.
+/// Serves the port while `is_open` is true, until shutdown. While the port is closed, the operating system
+/// refuses new connections, but existing sessions continue. `bind` is called to open the port again.
 pub(super) async fn serve<H, F>(
     mut listener: Listener,
     bind: impl Fn() -> io::Result<Listener>,
@@ -36,7 +36,8 @@ pub(super) async fn serve<H, F>(
 
 async fn reopen(bind: impl Fn() -> io::Result<Listener>, is_open: &mut watch::Receiver<bool>) -> Listener {
     loop {
-        // An error means that the sender is gone, which happens only when the process is about to end.
+        // An error means that the channel's sender was dropped, which happens only when the process is about
+        // to end.
         let _ = is_open.wait_for(|is_open| *is_open).await;
         match bind() {
             Ok(listener) => return listener,

@@ -1,4 +1,4 @@
-//! The node's parts that its listeners and background tasks use.
+//! The parts of the node that listeners and background tasks use.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub struct NodeContext {
     pub authenticator: Authenticator,
     /// Certificates for TLS.
     pub tls: ServerTls,
-    /// Orders certificates from an authority; `None` unless configured.
+    /// The ACME client, which orders certificates; `None` unless configured.
     pub acme: Option<Acme>,
     /// Memory budget of all sessions.
     pub budget: MemoryBudget,
@@ -55,13 +55,13 @@ pub struct NodeContext {
     pub trace: Trace,
     /// Backups; `None` in a backup region.
     pub(crate) backups: Option<BackupService>,
-    /// Counts the unknown recipients of each client.
+    /// Counts the unknown recipients that each client tries.
     pub probing: ProbingLimit,
-    /// Counts the messages of other servers.
+    /// Counts the messages that other servers send, for rate limits.
     pub rates: RateLimits,
-    /// Counts what is reported to other domains.
+    /// Collects the data for the reports that are sent to other domains.
     pub observer: Observer,
-    /// Posts to push services; `None` if that is off.
+    /// Posts to push services; `None` if web push is disabled.
     pub push: Option<PushClient>,
 }
 

@@ -2,8 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Prevents core dumps of this process. The hard limit stays, so that `prlimit` can allow a core dump again
-/// for debugging.
+/// Prevents core dumps of this process. The hard limit is left unchanged, so that `prlimit` can allow a core
+/// dump again for debugging.
 pub(super) fn prevent() {
     let maximum = getrlimit(Resource::Core).maximum;
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum }) {

@@ -11,7 +11,8 @@ use super::context::NodeContext;
 use crate::config::Config;
 use crate::limits;
 
-/// Hands over what the holding store still has, in the background. Does nothing if there is no holding store.
+/// Starts a background task that hands over the mail that is still in the holding store. Does nothing if
+/// there is no holding store.
 pub(super) async fn hand_over(
     config: &Config,
     runtime: &NodeContext,
@@ -40,8 +41,8 @@ pub(super) async fn hand_over(
     Ok(())
 }
 
-/// Records which messages this node has held. The former primary region may have them too, if it was cut off
-/// during their hand-over, and `sterna region merge` must not add them again.
+/// Records which messages this node has held. The former primary region may have the same messages if it was
+/// cut off during their hand-over. The record keeps `sterna region merge` from adding them again.
 async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     let mut after = None;
     loop {
@@ -52,7 +53,8 @@ async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     }
 }
 
-/// Waits until the holding store contains only messages that the stores refuse. Returns whether it is empty.
+/// Waits until the only messages left in the holding store are those that could not be handed over because
+/// they were refused. Returns whether the holding store is empty.
 async fn emptied(mx: &BackupMx) -> bool {
     loop {
         match mx.store().counts().await {

@@ -44,7 +44,8 @@ use crate::pop3;
 use crate::pop3::lock::MaildropLocks;
 use crate::tls_policy::{self, PolicySource};
 
-/// Names of SMTP in TLS handshakes (ALPN). No name is registered for SMTP; Exim uses these two.
+/// Protocol names for SMTP in TLS handshakes (ALPN). No ALPN name is registered for SMTP, so these are the
+/// two that Exim uses.
 const SMTP_PROTOCOLS: &[&str] = &["smtp", "esmtp"];
 
 const BUSY_SMTP: &[u8] = b"421 4.3.2 Too many connections, try again later\r\n";
@@ -54,11 +55,11 @@ const BUSY_POP3: &[u8] = b"-ERR [SYS/TEMP] Too many connections, try again later
 pub(super) const BUSY_HTTP: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
 
-/// What a node in a backup region has opened before its stores.
+/// The services that a node in a backup region starts before it opens its stores.
 pub(super) struct OpenedEarly {
     /// Serves port 25.
     pub(super) mx: BackupMx,
-    /// Serves the port of the admin API, if that is open.
+    /// Serves the port of the admin API, if that port is open.
     pub(super) api: Option<EarlyApi>,
 }
 
@@ -71,13 +72,13 @@ pub(crate) struct BoundListener {
 }
 
 impl BoundListener {
-    /// Returns its role and its open connections.
+    /// Returns the listener's role and its open connections.
     pub(super) fn connections(&self) -> (&'static str, ConnectionLimits) {
         (self.name, self.connections.clone())
     }
 }
 
-/// Binds all ports that are not open yet. If one fails, none is served.
+/// Binds all ports that are not open yet. If one port cannot be bound, none of them is served.
 pub(super) fn bind(
     config: &Config,
     runtime: &NodeContext,
@@ -99,7 +100,7 @@ pub(super) fn bind(
     Ok(ports.bound)
 }
 
-/// Binds port 25 alone.
+/// Binds only port 25.
 pub(super) fn bind_mx(
     config: &Config,
     sessions: &SessionResources,
@@ -111,7 +112,7 @@ pub(super) fn bind_mx(
     Ok(ports.bound)
 }
 
-/// Binds the port of the admin API, which at first serves only the routes for regions.
+/// Binds the port of the admin API, which at first serves only the routes that manage regions.
 pub(super) fn bind_early_api(
     config: &Config,
     sessions: &SessionResources,
@@ -145,7 +146,8 @@ pub(super) struct ListenerOptions {
     pub(super) mode: TlsMode,
     /// Maximum connections: in total, and from one source.
     pub(super) permits: (usize, usize),
-    /// Whether it is for mail clients and servers, possibly behind load balancers; the admin API is not.
+    /// Whether the listener serves mail clients or mail servers, which may connect through load balancers.
+    /// False for the admin API.
     pub(super) for_users: bool,
     pub(super) busy: &'static [u8],
 }
@@ -196,7 +198,7 @@ impl Ports {
         Ok(())
     }
 
-    /// Binds a port. Returns its actual address and its connection limits too.
+    /// Binds a port. Returns the listener, its actual address and its connection limits.
     fn open(
         &self,
         address: SocketAddr,
@@ -206,8 +208,8 @@ impl Ports {
         let mut connections = ConnectionLimits::new(total, per_source);
         connections = match entrance.for_users {
             true => self.clients.limits(&connections),
-            // Any program on this machine can connect. It must not be able to lock administrators out by
-            // using up the connections.
+            // Any program on this machine can connect to this port. Such a program must not be able to lock
+            // administrators out by using up all connections.
             false => connections.replacing_in_source(),
         };
         let (mut listener, address) = listen(address, entrance, &connections)?;
@@ -218,7 +220,7 @@ impl Ports {
     }
 }
 
-/// Binds a port. Returns its actual address too.
+/// Binds a port. Returns the listener and its actual address.
 pub(super) fn listen(
     address: SocketAddr,
     entrance: &ListenerOptions,
@@ -226,7 +228,7 @@ pub(super) fn listen(
 ) -> anyhow::Result<(Listener, SocketAddr)> {
     let bind = |address| Listener::bind(address, entrance.mode.clone(), permits.clone(), entrance.busy);
     let bound = match bind(address) {
-        // Without IPv6, `[::]` falls back to `0.0.0.0`.
+        // On a machine without IPv6, `[::]` falls back to `0.0.0.0`.
         Err(error) if address.ip().is_unspecified() && is_unsupported(&error) => {
             bind(SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), address.port()))
         }
@@ -452,8 +454,8 @@ fn bind_managesieve(config: &Config, runtime: &NodeContext, ports: &mut Ports) -
     let added = ports
         .add(&section.listen, entrance, move |connection| managesieve::serve(connection, context.clone()));
     match added {
-        // Earlier releases did not use this port, so another program may have it. Configurations from those
-        // releases must keep working.
+        // Earlier releases did not use this port, so another program may be using it. Configurations from
+        // those releases must keep working.
         Err(error) if *section == ManageSieveSection::default() && is_in_use(&error) => {
             tracing::warn!("ManageSieve is off, another program uses its port: set managesieve.listen");
             Ok(())
@@ -510,7 +512,7 @@ fn bind_public(
     Ok(())
 }
 
-/// Resolves when a connection has lasted too long without a login.
+/// Completes when a connection has been open for too long without a login.
 async fn without_login(client: Eviction) {
     tokio::time::sleep(limits::PUBLIC_CONNECTION_TIMEOUT).await;
     if client.is_protected() {

@@ -13,7 +13,7 @@ use super::stores::Stores;
 use crate::config::Config;
 use crate::list_pages;
 
-/// Port of the hosts that publish TLS policies.
+/// Port on which other domains publish their MTA-STS policies.
 const HTTPS_PORT: u16 = 443;
 
 /// Creates the `MailFilter`, which runs mail filter scripts and sends this server's own messages to its
@@ -30,8 +30,8 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
     if config.outbound.dane {
         outbound.follow_tlsa_records(resolver.clone());
         let outbound = outbound.clone();
-        // Checks now whether DANE can be used, so that a warning is logged at the start and not with the
-        // first message.
+        // Checks now whether DANE can be used, so that a warning is logged at startup and not when the first
+        // message is sent.
         runtime.drain.spawn(async move {
             outbound.follows_tlsa_records().await;
         });

@@ -1,5 +1,5 @@
-//! Once a day: deletes old messages in Junk and Trash where the domain wants that, and warns the owners of
-//! mailboxes that are almost full.
+//! Daily upkeep of mailboxes: deletes old messages in Junk and Trash if the domain is configured to do so,
+//! and warns the owners of mailboxes that are almost full.
 
 use std::time::Duration;
 

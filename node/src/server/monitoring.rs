@@ -1,5 +1,5 @@
-//! The monitoring port. It opens before the stores, so that an orchestrator can tell a node that waits from one
-//! that has failed, and closes last.
+//! The monitoring port. It opens before the stores do, so that an orchestrator can distinguish a waiting node
+//! from a failed one. At shutdown it closes last.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ impl MonitoringPorts {
         }
     }
 
-    /// Closes the ports. Requests in progress are dropped: the process ends.
+    /// Closes the ports. Requests in progress are dropped, because the process is about to exit.
     pub(super) async fn close(self) {
         self.drain.shut_down(Duration::ZERO).await;
     }

@@ -57,8 +57,8 @@ struct NodeStart<'c> {
     clients: Arc<ClientAdmission>,
 }
 
-/// Signals from the operator. The handlers are installed before the stores open, which may take long: PID 1
-/// of a container ignores signals without a handler.
+/// Signals from the operator. The handlers are installed before the stores open, because opening may take a
+/// long time, and PID 1 of a container ignores any signal for which it has no handler.
 struct Signals {
     end: ShutdownSignals,
     hangup: Signal,
@@ -70,15 +70,15 @@ struct ShutdownSignals {
     interrupt: Signal,
 }
 
-/// Background tasks of the stores. They stop after the sessions, which need them.
+/// Background tasks of the stores. The sessions need these tasks, so the tasks stop after the sessions.
 struct Workers {
     tasks: TaskTracker,
     stop: CancellationToken,
 }
 
 impl Node {
-    /// Opens the monitoring port, then the stores, binds all other ports and starts to serve. Returns `None`
-    /// if a signal ends the process before the stores are open.
+    /// Opens the monitoring port and then the stores, binds all other ports and starts to serve. Returns
+    /// `None` if a signal ends the process before the stores are open.
     pub async fn start(config: &Config) -> anyhow::Result<Option<Self>> {
         core_dumps::prevent();
         let mut signals = Signals::listen()?;
@@ -129,14 +129,14 @@ impl Node {
         self.runtime.health.shutting_down();
         if outcome.is_ok() && !self.closing_delay.is_zero() {
             tracing::info!(delay_s = self.closing_delay.as_secs(), "not ready any more, shutting down later");
-            // Another signal ends the delay.
+            // A second signal cuts the delay short.
             let _ = tokio::time::timeout(self.closing_delay, self.signals.end.recv()).await;
         }
         self.shutdown().await;
         outcome
     }
 
-    /// Reads the certificate files again, and repeats failed orders of certificates.
+    /// Reads the certificate files again, and retries failed ACME orders.
     async fn reload_certificates(&self) {
         tls_files::reload(&self.runtime.tls).await;
         if let Some(acme) = &self.runtime.acme {
@@ -171,7 +171,8 @@ impl Node {
 }
 
 impl NodeStart<'_> {
-    /// Opens the stores, binds the ports and serves. A node in a backup region accepts mail before that.
+    /// Opens the stores, binds the ports and serves. A node in a backup region starts to accept mail before
+    /// the stores are open.
     async fn run(self, mut signals: Signals, monitoring: MonitoringPorts) -> anyhow::Result<Option<Node>> {
         let early = match self.backup_parts() {
             Some(parts) => {
@@ -230,7 +231,7 @@ impl NodeStart<'_> {
         Ok(Some(Node { runtime, backup, workers, signals, monitoring, closing_delay, grace }))
     }
 
-    /// Creates what listeners and background tasks share.
+    /// Creates the context that listeners and background tasks share.
     async fn node_context(self, stores: Stores, is_backup: bool) -> anyhow::Result<NodeContext> {
         let Self { config, cluster, sessions, .. } = self;
         let authenticator = Authenticator::new(stores.directory.clone(), &config.login.login_config())?;
@@ -326,7 +327,7 @@ fn backup_service(
     Ok(BackupService::new(config, stores.clone(), cluster_key, node_id, is_alone))
 }
 
-/// Like [`ClusterNode::restart_required`]; never resolves without a cluster.
+/// Like [`ClusterNode::restart_required`]; never completes on a single server.
 async fn restart_required(cluster: Option<&Arc<ClusterNode>>) -> anyhow::Error {
     match cluster {
         Some(cluster) => cluster.restart_required().await,
@@ -334,7 +335,7 @@ async fn restart_required(cluster: Option<&Arc<ClusterNode>>) -> anyhow::Error {
     }
 }
 
-/// Like [`ClusterNode::quorum_lost`]; never resolves without a cluster.
+/// Like [`ClusterNode::quorum_lost`]; never completes on a single server.
 async fn quorum_lost(cluster: Option<&Arc<ClusterNode>>) {
     match cluster {
         Some(cluster) => cluster.quorum_lost().await,

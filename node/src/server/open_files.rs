@@ -1,5 +1,5 @@
 //! The open-file limit. Each connection and each open file needs a descriptor, so connections are limited to
-//! fewer descriptors than the system allows. The stores can then always open their files.
+//! fewer descriptors than the system allows. This way the stores can always open their files.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sterna_gateway::limits::OUTBOUND_IDLE_CONNECTIONS;
@@ -7,7 +7,7 @@ use sterna_gateway::limits::OUTBOUND_IDLE_CONNECTIONS;
 use crate::config::Config;
 use crate::limits::DESCRIPTORS_RESERVED;
 
-/// Raises the process's limit to the system's maximum and returns it.
+/// Raises the process's open-file limit to the system's maximum, and returns the new limit.
 fn raise() -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
@@ -20,7 +20,7 @@ fn raise() -> usize {
     now.map_or(usize::MAX, |now| usize::try_from(now).unwrap_or(usize::MAX))
 }
 
-/// Returns the maximum number of client connections, all listeners together.
+/// Returns the maximum number of client connections of all listeners together.
 pub(crate) fn connection_limit(config: &Config) -> usize {
     let allowed = raise();
     let connections = left_for_connections(allowed, config.outbound.connections + OUTBOUND_IDLE_CONNECTIONS);
@@ -37,10 +37,11 @@ pub(crate) fn connection_limit(config: &Config) -> usize {
     connections
 }
 
-/// Returns what remains for clients after the share of the stores, outbound deliveries and the admin API.
+/// Returns how many descriptors are left for clients after reserving some for the stores, outbound deliveries
+/// and the admin API.
 fn left_for_connections(allowed: usize, outbound: usize) -> usize {
-    // With a very low limit, only half of it is reserved, so that both the stores and the clients keep
-    // working.
+    // If the limit is very low, only half of the descriptors are reserved, so that both the stores and the
+    // clients keep working.
     let reserved = DESCRIPTORS_RESERVED.saturating_add(outbound).min(allowed / 2);
     allowed - reserved
 }

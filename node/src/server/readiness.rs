@@ -1,6 +1,6 @@
 //! Readiness: whether the node accepts clients, and if not, why. It depends on the phase of the process, on
-//! its state as a cluster node, and on when a commit was last answered. Commits are checked because reads can
-//! succeed even when nothing can be written.
+//! its state as a cluster node, and on when the database last answered a commit. Commits are checked because
+//! reads can succeed even when nothing can be written.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -49,16 +49,16 @@ impl Default for Phase {
     }
 }
 
-/// What this process knows of itself as a cluster node. The default is that of a server without a cluster.
+/// The state of this process as a cluster node. The default value describes a single server.
 #[derive(Debug, Clone, Default)]
 pub struct ClusterHealth {
     /// Whether the node was removed from its cluster.
     pub is_removed: bool,
-    /// Why the data of this node are not complete, if an old copy was found.
+    /// Why this node's data is incomplete, if it was found to be an old copy.
     pub old_copy: Option<String>,
     /// A Raft group that cannot be read, because it has no quorum.
     pub group_without_quorum: Option<String>,
-    /// For how long the node's disk has not confirmed new log entries.
+    /// How long the node has been waiting for its disk to confirm new log entries.
     pub disk_silence: Duration,
 }
 
@@ -77,7 +77,7 @@ impl Readiness {
         *self.inner.phase.lock() = Phase::Serving;
     }
 
-    /// Marks the node as not ready, permanently. Call it before the listeners close.
+    /// Marks the node as not ready, permanently. Call this before the listeners close.
     pub fn shutting_down(&self) {
         *self.inner.phase.lock() = Phase::ShuttingDown;
     }
@@ -92,7 +92,7 @@ impl Readiness {
         self.obstacle().is_none()
     }
 
-    /// Returns why the node does not accept new clients; `None` if it does.
+    /// Returns why the node does not accept new clients; `None` if the node is ready.
     pub fn obstacle(&self) -> Option<Cow<'static, str>> {
         match &*self.inner.phase.lock() {
             Phase::Starting(text) => return Some(text.clone()),
@@ -104,20 +104,21 @@ impl Readiness {
         self.inner.cluster.lock().obstacle().or_else(|| commit_obstacle(silence))
     }
 
-    /// Returns whether port 25 is open. It closes while the node cannot store mail, so that senders use the
-    /// next MX.
+    /// Returns a receiver that says whether port 25 is open. The port is closed while the node cannot store
+    /// mail, so that senders use the next MX.
     pub fn is_mx_open(&self) -> watch::Receiver<bool> {
         self.inner.is_mx_open.subscribe()
     }
 
-    /// Keeps the readiness current, forever. Makes a probe commit to `database`, the mail database, if no
-    /// commit was answered for a while. Logs changes of the readiness, and decides whether port 25 is open.
+    /// Keeps the readiness up to date, and never returns. Makes a probe commit to `database`, the mail
+    /// database, if no commit was answered for a while. Logs changes of the readiness, and decides whether
+    /// port 25 is open.
     pub async fn watch(self, database: Database) {
         let commits = self.inner.commits.get_or_init(|| database.commit_activity()).clone();
         let mut was_ready = true;
         loop {
             if commits.since_answer() >= limits::COMMIT_PROBE_DELAY {
-                // Its outcome is recorded with those of all other commits.
+                // The result is ignored here, because the database records it like that of any other commit.
                 let _ = tokio::time::timeout(limits::COMMIT_PROBE_TIMEOUT, database.probe_commit()).await;
             }
             let silence = commits.since_success().max(self.inner.cluster.lock().disk_silence);
@@ -132,8 +133,8 @@ impl Readiness {
     }
 
     fn log_change(&self, was_ready: bool) -> bool {
-        // Start and shutdown have log lines of their own. Being not ready in those phases says nothing about
-        // the storage.
+        // Startup and shutdown write their own log lines. In those phases the node is not ready even if the
+        // storage works.
         if !matches!(*self.inner.phase.lock(), Phase::Serving) {
             return was_ready;
         }
@@ -166,7 +167,7 @@ fn commit_obstacle(silence: Duration) -> Option<Cow<'static, str>> {
     (silence >= limits::COMMIT_ANSWER_TIMEOUT).then(text)
 }
 
-/// Returns the text that explains that the node waits for a Raft group.
+/// Returns the message saying that the node is waiting for the quorum of a Raft group.
 pub fn no_quorum(group: &str) -> String {
     format!("waiting for a quorum of the Raft group {group}")
 }

@@ -1,6 +1,6 @@
 //! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
-//! are served, the stores skip all ids that lost commits may have used, and accounts whose mailboxes are lost
-//! get new ones (invariant I2 in docs/architecture.md, `docs/decisions/0015`).
+//! are served, the stores skip all ids that lost commits may have used, and accounts that have lost their
+//! mailboxes get new ones (invariant I2 in docs/architecture.md, `docs/decisions/0015`).
 
 use anyhow::bail;
 use sterna_storage::directory::Account;
@@ -13,7 +13,7 @@ use crate::config::{Config, MetadataEngine};
 use crate::limits;
 use crate::migrate::Installation;
 
-/// Marks the metadata as restored from a backup. No server may run.
+/// Marks the metadata as restored from a backup. No server may be running.
 pub(crate) async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     if config.metadata.engine == MetadataEngine::Raft {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");
@@ -24,8 +24,8 @@ pub(crate) async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     Ok(noted?)
 }
 
-/// Skips lost ids and repairs accounts. Does nothing if no loss was recorded. If interrupted, the next start
-/// continues.
+/// Skips lost ids and repairs accounts. Does nothing if no loss was recorded. If the work is interrupted, it
+/// continues at the next start.
 pub(crate) async fn skip_lost_ids(stores: &Stores) -> Result<()> {
     stores.directory.skip_lost_ids().await?;
     if !stores.mail.has_lost_ids().await? {
@@ -57,7 +57,8 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
         AccountAfterLoss::Intact => return Ok(()),
         AccountAfterLoss::Deleted => {
             tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
-            // The directory may also have lost the release of a legal hold, which would block the deletion.
+            // The directory may also have lost the commit that released a legal hold. The stale hold would
+            // block the deletion.
             match stores.directory.mark_held(account.id, false).await {
                 Ok(()) => stores.directory.delete_account(account.id).await,
                 failed => failed,
@@ -69,7 +70,7 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
         }
     };
     match mended {
-        // Another node did it first.
+        // Another node has already repaired this account.
         Err(Error::Exists(_) | Error::NotFound(_)) => Ok(()),
         mended => mended,
     }

@@ -1,5 +1,5 @@
-//! Merges into this installation the mail that only the former primary region accepted after this region was
-//! promoted.
+//! Merges mail from the former primary region into this installation. This is the mail that the former
+//! primary region still accepted after this region had been promoted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -33,9 +33,9 @@ struct Inner {
 /// What a merge has added, or would add.
 #[derive(Default)]
 pub(crate) struct MergeReport {
-    /// Accounts with the mailboxes that had received messages.
+    /// Each mailbox that received messages in the former primary region, with the address of its account.
     pub(crate) mailboxes: Vec<(Address, MergedMailbox)>,
-    /// Accounts that do not exist here, with the number of messages that stay where they are.
+    /// Accounts that do not exist here, each with the number of its messages that are therefore not merged.
     pub(crate) missing: Vec<(Address, u64)>,
     pub(crate) queue: MergedQueue,
 }
@@ -46,9 +46,9 @@ impl RegionMerge {
         Self(Arc::new(Inner { config, stores, cluster, trace, running: Mutex::default() }))
     }
 
-    /// Merges the mail of the stopped node with the data folder `data`. Can be repeated. Fails with `Invalid`
-    /// if that node is not from a former primary region. With `is_dry_run` it only counts. `progress`
-    /// receives the number of messages compared.
+    /// Merges the mail from `data`, the data folder of a stopped node. Safe to repeat. Fails with `Invalid`
+    /// if that node is not from a former primary region. With `is_dry_run` the messages are only counted.
+    /// `progress` receives the number of messages compared.
     pub(crate) async fn run(
         &self,
         data: &Path,

@@ -1,4 +1,4 @@
-//! The server's TLS certificates and keys: loads them at the start, and again when their files change.
+//! The server's TLS certificates and keys: loads them at startup, and again when their files change.
 
 use anyhow::{Context, bail};
 use sterna_gateway::net::{CertificateFiles, LoadedFiles, ServerTls};
@@ -38,7 +38,7 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
     Ok(tls)
 }
 
-/// Loads changed certificates, at regular intervals.
+/// Periodically reloads the certificates that have changed.
 pub(super) async fn watch(tls: ServerTls) {
     loop {
         tokio::time::sleep(CERTIFICATES_INTERVAL).await;
@@ -51,7 +51,7 @@ pub(super) async fn reload(tls: &ServerTls) {
     load(tls, ServerTls::reload).await;
 }
 
-/// Reads the files in the blocking pool: they may be in a network file system.
+/// Reads the files in the blocking pool, because they may be on a network file system.
 async fn load(tls: &ServerTls, load: fn(&ServerTls) -> Vec<LoadedFiles>) {
     let tls = tls.clone();
     // An error means that the runtime is shutting down.

@@ -1,4 +1,5 @@
-//! Sends spans to an OpenTelemetry collector, as OTLP over HTTP. If it is slow or unavailable, spans are dropped.
+//! Sends spans to an OpenTelemetry collector, as OTLP over HTTP. If the collector is slow or unavailable,
+//! spans are dropped.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -25,7 +26,8 @@ use crate::limits::{OTLP_RESPONSE_OCTETS, OTLP_SHUTDOWN_TIMEOUT, OTLP_TIMEOUT};
 pub struct SpanExport(SdkTracerProvider);
 
 impl SpanExport {
-    /// Starts the thread that sends spans. `host_name` names this node in traces. To be called in the runtime.
+    /// Starts the thread that sends spans. `host_name` names this node in traces. Must be called inside the
+    /// Tokio runtime.
     pub fn start(config: &OpenTelemetrySection, host_name: String) -> anyhow::Result<Self> {
         let collector = Collector {
             client: reqwest::Client::builder().no_proxy().timeout(OTLP_TIMEOUT).build()?,
@@ -63,7 +65,7 @@ impl SpanExport {
             .with_filter(is_span.with_max_level_hint(LevelFilter::INFO))
     }
 
-    /// Sends what is left, unless the collector is unavailable.
+    /// Sends the remaining spans, unless the collector is unavailable.
     pub async fn stop(self) {
         let stop = move || self.0.shutdown_with_timeout(OTLP_SHUTDOWN_TIMEOUT);
         // Errors are ignored: an unavailable collector was already logged when it became unavailable.

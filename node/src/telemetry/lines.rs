@@ -1,5 +1,5 @@
-//! Logging: plain or JSON lines on standard error. Types with passwords or message bodies print nothing, so
-//! that no log contains them.
+//! Logging: plain or JSON lines on standard error. Types that hold passwords or message bodies do not print
+//! their content, so that it never reaches a log.
 
 use std::io::{self, IsTerminal};
 
@@ -11,8 +11,9 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 use super::SpanExport;
 use crate::config::{LogFormat, LogSection};
 
-/// openraft logs every failed heartbeat to a node that is down. Errors that matter are logged by its callers. Spans are
-/// for [`SpanExport`].
+/// Filter directives that precede the configured ones. openraft is silenced because it logs every failed
+/// heartbeat to a node that is down, and its callers log the errors that matter. Spans are left out because
+/// they are meant for [`SpanExport`].
 const QUIET: &str = "openraft=error,sterna_spans=off";
 
 /// Starts logging for this process. `RUST_LOG` takes precedence over the configured level.
@@ -31,8 +32,9 @@ pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<
     started.map_err(|error| anyhow::anyhow!("logging is already started: {error}"))
 }
 
-/// Makes the subscriber ask the filter for each line that is enabled. A layer's filter keeps its last answer for the
-/// thread, so a library that only asks whether a level is enabled would otherwise suppress the next line.
+/// Makes the subscriber consult the filter again for each enabled log line. A layer's filter caches its last
+/// answer per thread. Without this wrapper, a library that only asks whether a level is enabled could leave a
+/// negative answer in that cache, which would suppress the next line.
 fn asked_each_time(filter: EnvFilter) -> impl Filter<Registry> {
     filter.and(dynamic_filter_fn(|_, _| true).with_max_level_hint(LevelFilter::TRACE))
 }
@@ -53,8 +55,8 @@ mod tests {
     fn query_for_disabled_level_loses_no_line() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         let lines = fmt::layer().with_writer(file.reopen().expect("writable"));
-        // If the filter has a directive for a span, queries such as `enabled!` reach it, as queries from the
-        // crate `log` do.
+        // The directive for a span makes queries such as `enabled!` reach the filter, just as queries from
+        // the `log` crate do.
         let filter = asked_each_time(filter("info,[absent]=debug").expect("valid"));
         assert_eq!(filter.max_level_hint(), Some(LevelFilter::DEBUG));
         tracing::subscriber::with_default(

@@ -1,4 +1,4 @@
-//! The HTTPS client that posts push messages. It follows no redirects and reads no bodies.
+//! The HTTPS client that posts push messages. It follows no redirects and does not read response bodies.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -27,13 +27,13 @@ pub struct PushClient {
 /// Why a push service has not accepted a message.
 #[derive(Debug)]
 pub(crate) enum PushError {
-    /// The subscription no longer exists there (RFC 8030 §7.3).
+    /// The push service no longer has the subscription (RFC 8030 §7.3).
     Gone,
     /// Another attempt may succeed.
     Failed {
         /// Text for the log, without the URL.
         reason: String,
-        /// How long the service asks to wait before the next request.
+        /// How long the service asks the client to wait before the next request.
         retry_after: Option<Duration>,
     },
 }
@@ -44,8 +44,8 @@ impl PushError {
     }
 }
 
-/// Resolves names to allowed addresses only. The client connects to exactly those, so a name cannot change its address
-/// between check and connection.
+/// Resolves names to allowed addresses only. The client connects to exactly those addresses, so DNS rebinding
+/// cannot change the address between the check and the connection.
 #[derive(Clone)]
 struct GuardedResolver {
     dns: Resolver,
@@ -65,14 +65,14 @@ impl Resolve for GuardedResolver {
         let resolver = self.clone();
         Box::pin(async move {
             let addresses = resolver.addresses(name.as_str()).await?;
-            // Port 0 is replaced by that of the URL.
+            // The HTTP client replaces port 0 by the port of the URL.
             Ok(Box::new(addresses.into_iter().map(|address| SocketAddr::new(address, 0))) as Addrs)
         })
     }
 }
 
 impl PushClient {
-    /// Creates a client for public addresses and those in `private_networks`.
+    /// Creates a client that may connect to public addresses and to addresses in `private_networks`.
     pub fn new(dns: Resolver, tls: &ClientConfig, private_networks: Vec<Network>) -> reqwest::Result<Self> {
         let resolver = GuardedResolver { dns, destinations: Arc::new(Destinations::new(private_networks)) };
         let client = reqwest::Client::builder()
@@ -88,7 +88,8 @@ impl PushClient {
         Ok(Self { client, resolver, requests: Arc::new(Semaphore::new(limits::PUSH_CONCURRENT_REQUESTS)) })
     }
 
-    /// Checks whether messages may be sent to a URL, without connecting to it. The error says why not.
+    /// Checks whether messages may be sent to a URL, without connecting to it. The error gives the reason for
+    /// a refusal.
     pub(crate) async fn check(&self, url: &str) -> Result<(), &'static str> {
         let url = self.resolver.destinations.parse(url)?;
         let Some(name) = url.domain() else { return Ok(()) };
@@ -96,7 +97,7 @@ impl PushClient {
         found.map_err(|_| NO_ADDRESS)?.map(drop)
     }
 
-    /// Posts a JSON text, encrypted if there are keys.
+    /// Posts a JSON text. It is encrypted if the subscription has keys.
     pub(crate) async fn send(
         &self,
         url: &str,

@@ -1,5 +1,5 @@
-//! Decides where push messages may go. Users choose the URLs, so these must not lead into the server's own networks
-//! (RFC 8620 §8.6).
+//! Decides where push messages may go. Users choose the URLs, so a URL must not be allowed to reach the
+//! server's own networks (RFC 8620 §8.6).
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -40,7 +40,7 @@ pub(super) struct Destinations {
 }
 
 impl Destinations {
-    /// Allows public addresses, and those of `allowed`.
+    /// Allows public addresses, and the addresses in the networks `allowed`.
     pub(super) fn new(allowed: Vec<Network>) -> Self {
         Self { special: SPECIAL_NETWORKS.map(|text| text.parse().expect("a valid network")).into(), allowed }
     }
@@ -83,7 +83,7 @@ impl Destinations {
     }
 }
 
-/// The error text for both unknown names and private addresses, so that users learn nothing about internal
+/// Unknown names and private addresses share this error text, so that users learn nothing about internal
 /// names.
 pub(super) const NO_ADDRESS: &str = "the host of the URL has no public address";
 

@@ -6,13 +6,13 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// Maximum length of a message. With header, delimiter and tag it makes 4096 octets, which every push service
-/// accepts.
+/// Maximum length of a message. With header, delimiter and tag, the total is 4096 octets, which every push
+/// service accepts.
 pub(crate) const PLAINTEXT_OCTETS: usize = 3993;
 const RECORD_OCTETS: u32 = 4096;
-/// A point of P-256 in uncompressed form.
+/// Length of a P-256 point in uncompressed form.
 const PUBLIC_KEY_OCTETS: u8 = 65;
-/// Ends the text of the last record.
+/// Padding delimiter that follows the plaintext of the last record.
 const DELIMITER: u8 = 2;
 
 /// The client's public key and authentication secret.
@@ -26,12 +26,12 @@ pub(crate) fn parse_keys(public_key: &str, secret: &str) -> Option<Keys> {
     (keys.0.len() == usize::from(PUBLIC_KEY_OCTETS) && encrypt(&keys, b"").is_some()).then_some(keys)
 }
 
-/// Returns the body of the request. `None` if the public key is not on the curve.
+/// Encrypts a message and returns the request body. `None` if the public key is not on the curve.
 pub(super) fn encrypt(keys: &Keys, message: &[u8]) -> Option<Vec<u8>> {
     encrypt_with(&PrivateKey::generate(&ECDH_P256).ok()?, rand::random(), keys, message)
 }
 
-/// `own_key` and `salt` must never be used again.
+/// Encrypts with a given key and salt. `own_key` and `salt` must be used for only one message.
 fn encrypt_with(
     own_key: &PrivateKey,
     salt: [u8; 16],

@@ -81,7 +81,7 @@ async fn compressed_connection_carries_all_commands() {
         client.send(b"c FETCH 1 BODY.PEEK[]\r\n").await;
         let fetched = client.until("c OK FETCH completed\r\n").await;
         assert!(fetched.contains(&message));
-        // Commands right behind DONE are part of the same compressed block.
+        // The commands right after DONE are sent in the same compressed block as DONE.
         client.send(b"d IDLE\r\n").await;
         client.until("+ idling\r\n").await;
         client.send(b"DONE\r\ne NOOP\r\nf CAPABILITY\r\n").await;

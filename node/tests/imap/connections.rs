@@ -44,7 +44,7 @@ async fn stalled_fetch_does_not_block_others() {
     let node = Node::start(&Setting::default()).await;
     let message = large_message(12 << 20);
     let mut client = selected(&node).await;
-    // The message uses the node's memory budget only while it is appended.
+    // The message uses the node's memory budget only while it is being appended.
     let free = node.context.budget.available_octets();
     appended_into_open(&mut client, &message).await;
     assert_eq!(node.context.budget.available_octets(), free);
@@ -75,8 +75,8 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     let text = large_message(1 << 20);
     let mut messages = Vec::new();
     for number in 1..=160usize {
-        // One in forty is too long to be read ahead; one in thirty contains the word, in lower or in mixed
-        // case.
+        // One message in forty is too long to be read ahead. One in thirty contains the search word, in lower
+        // or in mixed case.
         let octets = if number % 40 == 7 { 300_000 } else { 70_000 - number * 400 };
         let word = if number % 30 == 0 { ["needle", "NeEdle"][number / 30 % 2] } else { "haystack" };
         let head = format!("Subject: number {number}\r\n\r\n").into_bytes();
@@ -136,7 +136,8 @@ async fn slow_readers_leave_half_of_memory_budget() {
     }
     let mut client = selected(&node).await;
     let mut last = slow.pop().expect("one of twenty");
-    // One client without read-ahead memory and one that connects later still receive the whole message.
+    // A client that got no read-ahead memory, and a client that connects later, both still receive the whole
+    // message.
     client.send(b"a FETCH 1 BODY.PEEK[]\r\n").await;
     assert_eq!(client.line().await, head);
     for reader in [&mut last, &mut client] {
@@ -193,7 +194,7 @@ async fn idle_sessions_end_on_account_change_or_shutdown() {
     assert_eq!(second.line().await, None);
 }
 
-/// IDLE must retry a failed read, since the next change, which would wake it again, may come hours later.
+/// IDLE must retry a failed read by itself, because the next change that would wake it may come hours later.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_reports_message_after_failed_read() {
     const OUTAGE: Duration = Duration::from_millis(300);
@@ -214,7 +215,8 @@ async fn idle_reports_message_after_failed_read() {
     let node = Node::start(&Setting { engine: Some(engine), ..Setting::default() }).await;
     let mut client = selected(&node).await;
     let message = b"Subject: x\r\n\r\nx\r\n";
-    // The store makes additional commits for the first message, so it is delivered before the fault is armed.
+    // The store makes additional commits for the first message, so that message is delivered before the fault
+    // is armed.
     node.file("INBOX", Flags::default(), message.to_vec()).await;
     client.send(b"n NOOP\r\n").await;
     while !client.line().await.expect("an answer").starts_with("n OK") {}

@@ -48,7 +48,7 @@ pub(super) struct Setting {
     pub(super) append_limit_octets: Option<u64>,
     pub(super) idle_notice_s: Option<u64>,
     pub(super) budget_octets: Option<usize>,
-    /// Users that have an account, in addition to ann.
+    /// Users other than ann that have an account.
     pub(super) users: Vec<String>,
     /// An engine that is shared with other nodes. By default the node has its own engine on disk.
     pub(super) engine: Option<Arc<dyn Engine>>,
@@ -138,7 +138,8 @@ impl Node {
         inbox.expect("exists").uid_validity
     }
 
-    /// Marks all messages of the mailbox as reported to an earlier session.
+    /// Marks all messages of the mailbox as already reported to an earlier session, so that they are not
+    /// `\Recent`.
     pub(super) async fn forget_recent(&self, mailbox: &str) {
         let (store, account) = (&self.context.store, self.account.id);
         let mailbox = store.mailbox(account, &mailbox.parse().expect("a name")).await.expect("exists").id;

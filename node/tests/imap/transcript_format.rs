@@ -8,9 +8,9 @@
 //!
 //! Before the first line each connection reads the greeting and logs in, unless there is a line `@raw`.
 //! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2.
-//! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message, internal date 2026-01-02
-//! 03:04:05 UTC. `@quota` sets the account's quota in octets, `@limit` the APPEND limit, `@notice` the
-//! interval of `* OK Still here` during IDLE in seconds. `@user 2 bob` logs the second connection in as
+//! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message with the internal date
+//! 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, `@limit` the APPEND limit, `@notice`
+//! the interval of `* OK Still here` during IDLE in seconds. `@user 2 bob` logs the second connection in as
 //! bob@example.org instead of ann. Messages that are stored before the first connection count as reported to
 //! an earlier session, unless there is a line `@recent`.
 
@@ -40,7 +40,7 @@ pub(super) enum Step {
         flags: String,
         message: Vec<u8>,
     },
-    /// [`sent_octets`] converts the text.
+    /// The client sends text. [`sent_octets`] converts the text to the octets that are sent.
     Send {
         connection: u32,
         text: String,
@@ -51,7 +51,7 @@ pub(super) enum Step {
     },
 }
 
-/// Returns name and text of each transcript, in the order of the names.
+/// Returns the name and text of each transcript, sorted by name.
 pub(super) fn files() -> Vec<(String, String)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../node/tests/transcripts/imap");
     let read = |entry: std::io::Result<fs::DirEntry>| {

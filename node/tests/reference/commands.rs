@@ -1,4 +1,4 @@
-//! The command line, as `--help` describes it.
+//! Generates the reference page for the command line from the `--help` texts.
 
 use clap::{Arg, Command, CommandFactory as _};
 use sterna_node::cli::Cli;

@@ -1,4 +1,4 @@
-//! Metrics, as the server describes them to Prometheus.
+//! Generates the reference page for metrics from the descriptions that the server gives to Prometheus.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -12,7 +12,7 @@ use super::page::{compare, row};
 struct Metric {
     kind: &'static str,
     description: String,
-    /// The values of each label, in the series that exist from startup.
+    /// The values that each label has in the series that exist from startup.
     labels: BTreeMap<String, BTreeSet<String>>,
 }
 

@@ -1,4 +1,5 @@
-//! The pages in `docs/reference`. Each test generates one from the code, and compares it with the file, or writes the file:
+//! The pages in `docs/reference`. Each test generates one page from the code, and either compares the page
+//! with its file or writes the file:
 //!
 //! ```sh
 //! STERNA_WRITE_REFERENCE=1 cargo test --workspace reference_page

@@ -34,7 +34,7 @@ pub(super) fn row(cells: &[&str]) -> String {
     format!("| {} |\n", cells.collect::<Vec<_>>().join(" | "))
 }
 
-/// Returns the text as code, or nothing for an empty one.
+/// Returns the text as a Markdown code span, or an empty string if the text is empty.
 pub(super) fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{text}`") }
 }

@@ -1,4 +1,5 @@
-//! Replies to mail servers and mail programs, as they are written in the source.
+//! Generates the reference page for replies to mail servers and mail programs, by extracting them from the
+//! source code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,10 +9,10 @@ use regex::Regex;
 
 use super::page::{compare, row, workspace};
 
-/// A text in quotes.
+/// Pattern that matches a string literal.
 const TEXT: &str = r#""((?:[^"\\]|\\.)*)""#;
 
-/// Returns the source of a folder without its tests, one file after the other.
+/// Returns the concatenated source files of a folder, without the tests.
 fn sources(folder: &Path) -> String {
     let mut entries: Vec<_> =
         fs::read_dir(folder).expect("a folder").map(|one| one.expect("an entry").path()).collect();
@@ -31,7 +32,7 @@ fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("a valid pattern")
 }
 
-/// Returns the text as readers see it: computed parts become `…`.
+/// Returns a reply text as the page shows it, with `…` in place of the parts that are computed at run time.
 fn shown(text: &str) -> String {
     let text = if text.starts_with([',', ' ']) { format!("…{text}") } else { text.to_owned() };
     pattern(r"\{[^}]*\}").replace_all(&text, "…").replace("\\\"", "\"")

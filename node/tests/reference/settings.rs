@@ -1,5 +1,5 @@
-//! Generates the page of settings from the example configuration file. A test of the configuration compares
-//! the example's values with the defaults; the test here looks for settings that the example lacks.
+//! Generates the reference page for settings from the example configuration file. A test of the configuration
+//! compares the example's values with the defaults; the test here looks for settings that the example lacks.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,7 +20,7 @@ struct Entry {
 /// A section of the file.
 #[derive(Default)]
 struct Section {
-    /// `[smtp]`, or `[[outbound.route]]` for each of several tables.
+    /// The heading, such as `[smtp]`, or `[[outbound.route]]` for an array of tables.
     heading: String,
     introduction: String,
     entries: Vec<Entry>,

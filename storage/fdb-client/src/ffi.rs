@@ -12,7 +12,8 @@ use foundationdb_sys::{
 };
 use libloading::Library;
 
-/// Functions of the loaded library. Set once and never unloaded, since FoundationDB's threads run in it.
+/// Functions of the loaded library. They are set once. The library is never unloaded, since FoundationDB's
+/// threads run its code.
 static FUNCTIONS: OnceLock<Functions> = OnceLock::new();
 
 /// A loaded library. Dropping it before `install` unloads it.
@@ -76,7 +77,8 @@ macro_rules! forward_functions {
             /// The contract of FoundationDB's function with this name applies.
             #[unsafe(no_mangle)]
             unsafe extern "C" fn $name($($argument: $type),*) $(-> $result)? {
-                // SAFETY: the caller keeps the same contract, and the arguments are passed unchanged.
+                // SAFETY: the caller upholds the contract of the library's function, and the arguments are
+                // passed unchanged.
                 unsafe { (functions().$name)($($argument),*) }
             }
         )*

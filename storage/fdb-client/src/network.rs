@@ -1,4 +1,5 @@
-//! FoundationDB's network thread: started once per process, with the first engine, and stopped at exit.
+//! FoundationDB's network thread. It is started once per process, when the first engine opens, and is stopped
+//! at exit.
 
 use std::error::Error as _;
 use std::ffi::c_int;
@@ -24,7 +25,7 @@ pub enum StartError {
          package foundationdb-clients, version 7.3 or later (its file is {LIBRARY}), or name the file"
     )]
     Missing {
-        /// Path of the file, or the name that the system's search uses.
+        /// Path of the file, or the name under which the system searched for the library.
         looked_for: String,
         /// The system's error text.
         reason: String,
@@ -37,7 +38,7 @@ pub enum StartError {
     TooOld {
         /// Path or name of the library.
         library: String,
-        /// Newest API version that it supports.
+        /// Newest API version that the library supports.
         offered: i32,
     },
     /// Another library is loaded already; a process can load only one.
@@ -48,7 +49,8 @@ pub enum StartError {
         /// Library that this engine needs.
         asked: String,
     },
-    /// The library returned an error, or its network was stopped: it can start only once per process.
+    /// The library returned an error, or its network thread was stopped. That thread can be started only once
+    /// per process.
     #[error("FoundationDB's client failed to start: {0}")]
     Refused(String),
 }
@@ -62,8 +64,8 @@ enum State {
     Stopped(String),
 }
 
-/// Loads the client library and starts its network thread, unless an earlier call did. `None` uses the
-/// system's library. [`stop`] ends the thread.
+/// Loads the client library and starts its network thread, unless an earlier call has done so. `None` selects
+/// the system's library. [`stop`] ends the thread.
 pub fn start(library: Option<&Path>) -> Result<(), StartError> {
     let library = library.unwrap_or(Path::new(LIBRARY));
     let mut state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -103,8 +105,8 @@ fn missing(library: &Path, error: &libloading::Error) -> StartError {
 
 fn boot() -> Result<NetworkAutoStop, FdbError> {
     let network = FdbApiBuilder::default().set_runtime_version(API_VERSION).build()?;
-    // SAFETY: the network must be stopped before the process exits. `stop_at_exit` does that at the latest; it is
-    // registered before the first thread runs.
+    // SAFETY: the network must be stopped before the process exits. `stop_at_exit` stops it if nothing else
+    // has, and is registered before the network thread starts.
     unsafe {
         if atexit(stop_at_exit) != 0 {
             return Err(FdbError::from_code(1500));
@@ -114,7 +116,7 @@ fn boot() -> Result<NetworkAutoStop, FdbError> {
 }
 
 /// Stops the network thread and waits until it has ended. It cannot be started again. Call this before the
-/// process exits, because exiting destroys objects of the library that the thread uses.
+/// process exits, because the exit destroys library objects that the thread is still using.
 pub fn stop() {
     let mut state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
     if matches!(*state, State::Running { .. }) {
@@ -123,8 +125,8 @@ pub fn stop() {
 }
 
 /// Registers an exit handler that stops the network before the library's own handlers run, for processes that
-/// do not call [`stop`]. Call this only after the cluster has answered: the library registers handlers until
-/// then, and handlers run in reverse order of registration.
+/// do not call [`stop`]. Call this only after the cluster has answered: the library keeps registering
+/// handlers of its own until then, and handlers run in reverse order of registration.
 pub fn stop_before_exit_functions_of_library() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {

@@ -1,4 +1,4 @@
-//! Opens a backup: the stores read it like a running installation.
+//! Opens a backup so that the stores can read it as they read a running installation.
 
 use super::engine::BackupEngine;
 use super::records::BackupSummary;
@@ -15,9 +15,9 @@ use crate::{Error, Result};
 /// Octets of decrypted bodies that an open backup keeps in memory.
 const CACHE_OCTETS: u64 = 4 << 20;
 
-/// An open backup. Its stores can only read.
+/// An open backup. Its stores are read-only.
 pub struct BackupContents {
-    /// What it contains.
+    /// Summary of the backup's content.
     pub summary: BackupSummary,
     /// Its metadata.
     pub databases: InstallationDatabases,
@@ -28,7 +28,7 @@ pub struct BackupContents {
     /// Domains, accounts, aliases.
     pub directory: Directory,
     pub(super) target: BackupTarget,
-    /// List of the objects with message bodies.
+    /// Id of the list of the objects that hold message bodies.
     pub(super) objects: BlobId,
 }
 

@@ -1,4 +1,4 @@
-//! Tracks which objects with message bodies a target contains, and copies the missing ones.
+//! Tracks which body objects a backup target already contains, and copies the missing ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -56,7 +56,8 @@ impl CopiedObjects {
         Ok(Self { copier, known, octets: 0 })
     }
 
-    /// Copies the objects that the target lacks. Returns those that the source does not have any more.
+    /// Copies the objects that the target lacks. Returns the objects that could not be copied because the
+    /// source no longer has them.
     pub(super) async fn add_missing(
         &mut self,
         wanted: &BTreeMap<ObjectName, Option<u64>>,
@@ -105,7 +106,8 @@ impl CopiedObjects {
         outcome.map(|()| gone)
     }
 
-    /// Writes the list of these objects. Returns its id, and the total length of the objects in octets.
+    /// Writes the list of the objects `names` to the target. Returns the id of the list, and the total length
+    /// of the objects in octets.
     pub(super) async fn write_list(
         &self,
         names: impl Iterator<Item = ObjectName>,

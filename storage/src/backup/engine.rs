@@ -1,4 +1,5 @@
-//! Reads a table of a backup through the transaction interface, so that the stores open it like a database.
+//! Implements the transaction interface over a table of a backup, so that the stores can open the table like
+//! a database.
 
 use std::sync::Arc;
 

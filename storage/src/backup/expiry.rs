@@ -11,7 +11,7 @@ use crate::Result;
 use crate::bodies::objects::ObjectName;
 use crate::limits::BACKUP_CONCURRENCY;
 
-/// What the remaining backups need.
+/// The pieces and objects that the remaining backups need.
 #[derive(Default)]
 struct Needed {
     blobs: HashSet<BlobId>,

@@ -1,4 +1,5 @@
-//! Copies messages from stores that are opened beside the installation's: a backup, or a former primary region.
+//! Copies messages into the installation from another set of stores: those of a backup, or of a former
+//! primary region.
 
 use futures::TryStreamExt;
 
@@ -16,8 +17,8 @@ pub(crate) enum CopiedBody {
     New(DomainId),
 }
 
-/// Reads a message from the other stores and prepares it for being added to the installation. A new body is
-/// written to `bodies`.
+/// Reads a message from the other stores and prepares to add it to the installation. If the message needs a
+/// new body, that body is written to `bodies`.
 pub(crate) async fn copy(
     (mail, their_bodies): (&MailStore, &BodyStore),
     record: &MessageMetadata,
@@ -46,12 +47,12 @@ pub(crate) async fn copy(
     })
 }
 
-/// Whether the error concerns one message only.
+/// Whether the error means that a single message is damaged or missing.
 pub(crate) fn is_damage(error: &Error) -> bool {
     matches!(error, Error::Corrupt(_) | Error::NotFound(_))
 }
 
-/// Returns a hash of the whole text.
+/// Returns a hash of the message's whole text.
 pub(crate) async fn hash(mail: &MailStore, record: &MessageMetadata) -> Result<blake3::Hash> {
     let message = mail.read(record).await?;
     let (mut chunks, mut hasher) = (message.read(0..message.len()), blake3::Hasher::new());

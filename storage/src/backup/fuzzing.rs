@@ -1,4 +1,4 @@
-//! Checks of everything that is decoded from a backup.
+//! Fuzz checks for everything that is decoded from a backup.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use super::table::decode_pairs;
 use crate::Result;
 use crate::fuzzing::{Check, assert_round_trip, record};
 
-/// The order is part of the fuzz corpus: append only.
+/// The fuzz corpus depends on the order of these checks, so only append.
 pub(crate) const CHECKS: &[Check] =
     &[record::<TableIndex>, record::<Manifest>, copied_object, pairs, record::<BackupState>];
 

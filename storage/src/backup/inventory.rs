@@ -11,7 +11,7 @@ use crate::kv::key::subspace;
 /// Content of a snapshot.
 #[derive(Default)]
 pub(super) struct Inventory {
-    /// Objects with message bodies, with their length if the metadata has it.
+    /// Objects with message bodies, each with its length if the metadata records one.
     pub(super) objects: BTreeMap<ObjectName, Option<u64>>,
     pub(super) accounts: u64,
     pub(super) messages: u64,

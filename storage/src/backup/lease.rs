@@ -1,4 +1,4 @@
-//! Makes sure that only one node makes a backup at a time.
+//! Makes sure that only one node at a time makes a backup.
 
 use tokio::time::Instant;
 
@@ -7,15 +7,15 @@ use crate::kv::Database;
 use crate::kv::lease::{Lease, RENEW_INTERVAL};
 use crate::{Error, Result};
 
-/// Number of attempts to acquire the lease. Together they last long enough for the lease of a stopped node to
-/// expire.
+/// Number of attempts to acquire the lease. Together the attempts last long enough for the lease of a stopped
+/// node to expire.
 const ATTEMPTS: u32 = 5;
 
 /// The right to make a backup.
 pub struct BackupLease(Lease);
 
 impl BackupLease {
-    /// Acquires the lease. `Overloaded` if another node has it. For `node_id` and `single_node`, see
+    /// Acquires the lease. `Overloaded` if another node holds it. For `node_id` and `single_node`, see
     /// [`Lease::new`].
     pub async fn acquire(db: &Database, node_id: Option<u64>, single_node: bool) -> Result<Self> {
         let mut lease = Lease::new(db.clone(), state::lease(), node_id, single_node);
@@ -42,7 +42,8 @@ impl BackupLease {
                         Ok(false) => {
                             break Err(Error::Unavailable("another node has taken over the backup".into()));
                         }
-                        // Cancelling loses little: the next backup reuses what this one has copied.
+                        // Cancelling loses little: the next backup reuses what the cancelled backup has
+                        // copied.
                         Err(error) => break Err(error),
                     },
                 }

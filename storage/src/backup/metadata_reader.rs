@@ -1,5 +1,5 @@
-//! Reads all metadata of a database, in key order: at one version if the engine can, otherwise in as few
-//! transactions as possible.
+//! Reads all metadata of a database in key order. It reads at a single version if the engine supports that,
+//! and otherwise in as few transactions as possible.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(super) enum MetadataReader {
 pub(super) struct PagedReader {
     db: Database,
     tx: Option<Transaction>,
-    // First key that was not read.
+    // First key that has not been read yet.
     begin: Bytes,
     transactions: u32,
 }
@@ -51,7 +51,7 @@ impl MetadataReader {
         }
     }
 
-    /// Returns the next pairs; none at the end.
+    /// Returns the next pairs. The result is empty at the end.
     pub(super) async fn next(&mut self) -> Result<Vec<Pair>> {
         match self {
             Self::Pages(pages) => pages.next().await,
@@ -66,7 +66,7 @@ impl MetadataReader {
     }
 }
 
-/// Returns the next pairs, and the scan unless it has ended.
+/// Returns the next pairs. Also hands the scan back, unless it has ended.
 fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
     let (mut pairs, mut octets) = (Vec::new(), 0);
     while octets < BACKUP_PAGE_OCTETS && pairs.len() < BACKUP_PAGE_PAIRS {
@@ -78,8 +78,8 @@ fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
 }
 
 impl PagedReader {
-    /// Continues in the same transaction until the engine no longer keeps its version. Retries while the database
-    /// is unavailable.
+    /// Reads the next page. The same transaction is used for as long as the engine keeps its read version.
+    /// Retries while the database is unavailable.
     async fn next(&mut self) -> Result<Vec<Pair>> {
         let begun = Instant::now();
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use crate::types::{BodyId, Timestamp, Uid};
 
-/// A message of the backup, or one that the account has now.
+/// A message in the backup, or a message that the account has now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct MessageCopy {
     /// Index of its mailbox in the backup. `None` if the backup does not have the mailbox.
@@ -64,14 +64,14 @@ impl CopiesByText {
         self.0.entry((copy.date, copy.size_octets)).or_default().push(copy);
     }
 
-    /// Returns the messages that may be the same as this one.
+    /// Returns the indexed messages that may be the same message as `copy`.
     pub(super) fn candidates(&self, copy: &MessageCopy) -> Vec<MessageCopy> {
         let found = self.0.get(&(copy.date, copy.size_octets));
         let is_possible = |other: &&MessageCopy| other.folder == copy.folder || other.may_have_moved;
         found.into_iter().flatten().filter(is_possible).copied().collect()
     }
 
-    /// Removes a message, which then matches no other.
+    /// Removes a message from the index, so that it cannot be matched again.
     pub(super) fn remove(&mut self, copy: &MessageCopy) {
         if let Some(copies) = self.0.get_mut(&(copy.date, copy.size_octets)) {
             copies.retain(|other| other != copy);

@@ -1,8 +1,8 @@
 //! Online backups of an installation in another bucket or folder, and restore from them.
 //!
 //! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
-//! metadata is cut into pieces named by their content, so that each backup writes only the pieces that have
-//! changed. Objects are immutable and copied once.
+//! metadata is cut into pieces that are named by a hash of their content, so that each backup writes only the
+//! pieces that have changed. Objects are immutable and copied once.
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
 //! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with

@@ -12,13 +12,13 @@ use crate::kv::{Database, RangeOptions, Transaction};
 use crate::limits::BACKUP_WHOLE_OCTETS;
 use crate::{Error, Result};
 
-/// Name of the target in errors of backups.
+/// How errors of a backup refer to its target.
 pub(super) const BACKUP_TARGET: &str = "the target of backups";
 
 /// Copies objects to one target. Only one copier may exist for each target and database.
 pub(crate) struct RecordedCopier {
     copier: ObjectCopier,
-    /// Records uploads in progress.
+    /// The database in which uploads in progress are recorded.
     db: Database,
     /// Name of the target in error messages.
     target_name: &'static str,
@@ -65,7 +65,8 @@ impl RecordedCopier {
         self.copier.target.delete(name).await.map_err(|error| self.at_target(error))
     }
 
-    /// Aborts multipart uploads of an interrupted run. The service would keep their parts, and charge for them.
+    /// Aborts multipart uploads of an interrupted run. Otherwise the service would keep their parts, and
+    /// charge for them.
     pub(crate) async fn abort_uploads(&self) -> Result<()> {
         let read =
             async |tx: &mut Transaction| tx.range(state::uploads(), RangeOptions::default()).collect().await;

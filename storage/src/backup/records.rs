@@ -1,4 +1,4 @@
-//! Stored forms: the summary of a backup, the list of the pieces of a table, and an object that was copied.
+//! Stored records of backups: the summary, the index of a table's pieces, and the entry for a copied object.
 
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ impl Record for TableIndex {
 pub struct BackupSummary {
     /// When its snapshot of the metadata was taken, by the wall clock. Identifies the backup.
     pub at: Timestamp,
-    /// When the backup was complete.
+    /// When the backup was completed.
     pub finished: Timestamp,
     /// Number of accounts.
     pub accounts: u64,
@@ -44,10 +44,11 @@ pub struct BackupSummary {
     pub objects: u64,
     /// Total length of those objects, in octets.
     pub object_octets: u64,
-    /// Octets that this backup has written. The rest of its data is shared with earlier backups.
+    /// Octets that this backup has written to the target. The rest of its data is shared with earlier
+    /// backups.
     pub written_octets: u64,
-    /// Number of objects that the metadata names but that were missing from the storage of bodies. Their mail
-    /// was already lost before the backup.
+    /// Number of objects that the metadata names but that were missing from the body storage. Their mail was
+    /// already lost before the backup.
     pub missing_objects: u64,
     /// Whether all metadata was read at one version. If not, mail that was moved or delivered during the
     /// backup may be missing.
@@ -61,11 +62,11 @@ pub(super) struct Manifest {
     /// read the backup.
     pub(super) data_format: DataFormat,
     pub(super) summary: BackupSummary,
-    /// Pieces of the mail database.
+    /// Id of the list of the mail database's pieces.
     pub(super) mail: BlobId,
-    /// Pieces of the directory.
+    /// Id of the list of the directory database's pieces.
     pub(super) directory: BlobId,
-    /// Pieces of the list of objects.
+    /// Id of the list of pieces for the table of body objects.
     pub(super) objects: BlobId,
 }
 

@@ -1,5 +1,5 @@
 //! Restores an account, a mailbox or single messages into the running installation. Adds what is missing, and
-//! changes nothing that is there.
+//! changes nothing that already exists.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::mailstore::{
 use crate::types::{AccountId, Address, BodyId, DomainId, MailboxId, Uid};
 use crate::{Error, Result};
 
-/// Number of octets from the start of a message that a filter receives. They contain the header, or its first
-/// part.
+/// Number of octets from the start of a message that a filter receives. These octets contain the header, or
+/// the first part of a very long header.
 const HEADER_OCTETS: u64 = 64 << 10;
 
 /// Decides from the first octets of a message whether the message is restored.
@@ -29,11 +29,12 @@ pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
 pub struct RestoreWish {
     /// Address of the account.
     pub address: Address,
-    /// Only this mailbox and those below it.
+    /// If set, only this mailbox and the mailboxes below it are restored.
     pub folder: Option<MailboxName>,
-    /// Only messages that this filter accepts.
+    /// If set, only the messages that this filter accepts are restored.
     pub filter: Option<HeaderFilter>,
-    /// Restores all messages, not only missing ones, into mailboxes below this one.
+    /// If set, all messages are restored, not only the missing ones, and they go into mailboxes below this
+    /// mailbox.
     pub into: Option<MailboxName>,
 }
 
@@ -46,16 +47,16 @@ pub struct RestoredFolder {
     pub restored: u64,
     /// Messages that the account already had.
     pub present: u64,
-    /// Messages that cannot be read in the backup.
+    /// Messages that could not be read from the backup.
     pub unreadable: u64,
 }
 
 /// Result of a restore.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RestoreTotals {
-    /// Whether the account was deleted and is created again.
+    /// Whether the account had been deleted and was created again.
     pub is_account_new: bool,
-    /// The mailboxes.
+    /// The result for each mailbox.
     pub folders: Vec<RestoredFolder>,
 }
 
@@ -63,17 +64,17 @@ pub struct RestoreTotals {
 pub struct AccountRestore<'a> {
     /// The backup.
     pub backup: &'a BackupContents,
-    /// The installation's directory.
+    /// The installation's directory of domains and accounts.
     pub directory: &'a Directory,
-    /// Its mailboxes.
+    /// The installation's mailboxes.
     pub mail: &'a MailStore,
-    /// Its message bodies.
+    /// The installation's message bodies.
     pub bodies: &'a BodyStore,
     /// Receives the number of messages that were compared or restored.
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-/// A mailbox of the backup, and where its messages belong now.
+/// A mailbox in the backup, and the current mailbox to which its messages are restored.
 struct Folder {
     old: Mailbox,
     name: MailboxName,
@@ -84,9 +85,9 @@ struct Folder {
 /// What to do with a message of the backup if no current message of the account has the same body.
 enum MessageState {
     Missing,
-    /// It was restored before.
+    /// An earlier restore has already added the message.
     Present,
-    /// The filter does not accept it.
+    /// The filter does not accept the message.
     Unwanted,
 }
 
@@ -94,7 +95,7 @@ enum MessageState {
 struct Messages<'a> {
     restore: &'a AccountRestore<'a>,
     wish: &'a RestoreWish,
-    /// The account's mailboxes.
+    /// The mailboxes that the account has now.
     present: &'a [Mailbox],
     old: AccountId,
     account: AccountId,
@@ -102,8 +103,8 @@ struct Messages<'a> {
 }
 
 impl AccountRestore<'_> {
-    /// Restores what is missing. Can be repeated after an interruption. `NotFound` if the backup does not have the
-    /// account or the mailbox. Must not run twice at the same time for one account.
+    /// Restores what is missing. Can be repeated after an interruption. `NotFound` if the backup does not
+    /// have the account or the mailbox. Two restores of the same account must not run at the same time.
     pub async fn run(&self, wish: &RestoreWish) -> Result<RestoreTotals> {
         let (old, found) = self.accounts(&wish.address).await?;
         let is_account_new = found.is_none();
@@ -213,8 +214,8 @@ impl AccountRestore<'_> {
         }
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
-            // Creation can fail because the domain now allows fewer personal aliases. An expired alias is
-            // created, and deleted again within a minute.
+            // Creation can fail because the domain now allows fewer personal aliases. An alias that has
+            // expired is created anyway, and the cleanup deletes it within a minute.
             match self.directory.create_personal_alias(account.id, alias).await {
                 Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
                 created => created?,
@@ -257,8 +258,8 @@ impl RestoreWish {
 }
 
 impl Messages<'_> {
-    /// Returns the messages of the backup that match no current message by body id, and the current messages
-    /// that may still match them by their text.
+    /// Compares the messages by body id. Returns the backup's messages that have no match, and the current
+    /// messages that may still match one of them by text.
     async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
         let is_apart = self.wish.into.is_some();
         let mut here = Vec::new();
@@ -453,7 +454,8 @@ impl Messages<'_> {
         Some(BodyRef { id, size: body.len() })
     }
 
-    /// Reads a message from the backup. If the installation still has its body, the new message shares it.
+    /// Reads a message from the backup. If the installation still has its body, the restored message shares
+    /// that body.
     async fn message(&self, record: &MessageMetadata, may_share: bool) -> Result<NewMessage> {
         let BackupContents { mail, bodies, .. } = self.restore.backup;
         let shared = if may_share { self.present_body(record.body).await } else { None };

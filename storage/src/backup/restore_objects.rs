@@ -1,4 +1,4 @@
-//! Copies the objects of a backup into the storage of bodies of an installation that is restored as a whole.
+//! Copies a backup's objects into the body storage when a whole installation is restored.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -22,7 +22,8 @@ impl BackupContents {
         let copier = ObjectCopier {
             source: self.target.objects.clone(),
             target: ObjectClient::new(to, MIGRATION_TIMEOUT, owner),
-            // Multipart uploads are not used, because nothing would delete the parts of an interrupted one.
+            // Multipart uploads are not used, because nothing would delete the parts of an interrupted
+            // upload.
             whole_octets: u64::MAX,
             rate: TransferRate::default(),
         };

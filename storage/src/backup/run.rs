@@ -1,5 +1,6 @@
-//! Makes one backup: copies a snapshot of the metadata, then the objects that it names, and completes it by
-//! writing its manifest. If a run is interrupted, the next run reuses what was copied.
+//! Makes one backup: copies a snapshot of the metadata, then copies the objects that the snapshot names, and
+//! finally writes the manifest, which completes the backup. If a run is interrupted, the next run reuses what
+//! was copied.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -46,17 +47,17 @@ pub struct BackupRun<'a> {
     pub source: &'a BackupSource,
     /// The bucket or folder that receives the backup.
     pub target: &'a BackupTarget,
-    /// Limit for reading and writing; `None`: as fast as possible.
+    /// Limit on the rate of reading and writing; `None` means unlimited.
     pub octets_per_second: Option<u64>,
-    /// Which old backups stay.
+    /// Which old backups are kept.
     pub keep: KeepRule,
     /// Whether an empty target is accepted even though it should contain earlier backups.
     pub is_new_target: bool,
-    /// Receives the progress.
+    /// Callback that receives progress reports.
     pub progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
 }
 
-/// The metadata of one snapshot, in the target.
+/// A snapshot of the metadata that has been copied to the target.
 struct CopiedMetadata {
     at: Timestamp,
     inventory: Inventory,
@@ -65,7 +66,7 @@ struct CopiedMetadata {
     is_exact: bool,
 }
 
-/// Selects the pairs of a database that a backup contains.
+/// Selects which pairs of a database go into a backup.
 struct Selection(Vec<KeyRange>);
 
 impl Selection {
@@ -76,8 +77,9 @@ impl Selection {
 }
 
 impl BackupRun<'_> {
-    /// Makes the backup, then deletes those that the rule does not keep. Only one may run at a time: see
-    /// [`super::BackupLease`]. `Invalid` if the target belongs to something else.
+    /// Makes the backup, then deletes the old backups that the keep rule does not select. Only one backup may
+    /// run at a time: see [`super::BackupLease`]. `Invalid` if the target contains anything other than this
+    /// installation's backups.
     pub async fn run(&self) -> Result<BackupSummary> {
         let (db, target) = (&self.source.databases.mail, self.target);
         let Some(installation) = identity(db).await? else {
@@ -115,8 +117,8 @@ impl BackupRun<'_> {
         Ok(summary)
     }
 
-    /// Copies metadata and objects. If objects were deleted since the snapshot, takes a new snapshot. Returns
-    /// the objects that are missing for good.
+    /// Copies metadata and objects. If objects have been deleted since the snapshot was taken, starts again
+    /// with a new snapshot. Also returns the objects that are permanently lost.
     async fn copy(
         &self,
         copied: &mut CopiedObjects,
@@ -164,7 +166,8 @@ impl BackupRun<'_> {
         Ok(CopiedMetadata { at, inventory, mail, directory, is_exact })
     }
 
-    /// Copies the pairs of these roles from one database. Returns whether all were read at the same version.
+    /// Copies from one database the pairs that belong to the given `roles`. Returns whether all pairs were
+    /// read at the same version.
     async fn copy_database(
         &self,
         db: &Database,

@@ -1,5 +1,6 @@
-//! Encryption and names of the objects with metadata. Both keys are derived from the cluster key, so that a backup
-//! can be read with that key alone, and names reveal nothing about the content.
+//! Encrypts and names the objects that hold a backup's metadata. The key for encryption and the key for names
+//! are both derived from the cluster key. A backup can therefore be read with the cluster key alone, and
+//! names reveal nothing about the content.
 
 use std::fmt;
 
@@ -10,11 +11,11 @@ use crate::limits::BACKUP_BLOB_OCTETS;
 use crate::types::{Secret, sealed};
 use crate::{Error, Result};
 
-/// First octets of every object with metadata. The last one is the version of the format.
+/// First octets of every object with metadata. The last octet is the version of the format.
 const MAGIC: &[u8; 8] = b"sternaM1";
 const ZSTD_LEVEL: i32 = 3;
 
-/// Keyed hash of an object's content before compression, which is also its name.
+/// Keyed hash of an object's content before compression. The hash is also the object's name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct BlobId(pub(super) [u8; 32]);
 
@@ -34,12 +35,12 @@ impl BlobId {
     /// Parses the name of an object.
     pub(super) fn parse(name: &str) -> Option<Self> {
         let id = Self(*blake3::Hash::from_hex(name).ok()?.as_bytes());
-        // `from_hex` accepts upper-case digits too.
+        // Compare with the canonical spelling, because `from_hex` also accepts upper-case digits.
         (id.to_string() == name).then_some(id)
     }
 }
 
-/// Keys of an installation's backups.
+/// Cryptographic keys for an installation's backups.
 #[derive(Clone)]
 pub(super) struct BackupKey {
     encryption: Secret<[u8; 32]>,
@@ -57,8 +58,8 @@ impl BackupKey {
         BlobId(*blake3::keyed_hash(self.names.expose(), content).as_bytes())
     }
 
-    /// Compresses and encrypts the content of an object. `context` says which object it is: it is authenticated,
-    /// not stored.
+    /// Compresses and encrypts the content of an object. `context` identifies the object. It is authenticated
+    /// as associated data, but is not stored.
     pub(super) fn seal(&self, context: &[u8], content: &[u8]) -> Result<Bytes> {
         let compressed = zstd::bulk::compress(content, ZSTD_LEVEL)?;
         let plain = [&(content.len() as u32).to_be_bytes()[..], &compressed].concat();

@@ -1,4 +1,4 @@
-//! What all nodes know of the backups: the last good one, and the last failure.
+//! The state of backups that all nodes share: the last successful backup, and the last failure.
 //! | key | value |
 //! | --- | --- |
 //! | `k s` | [`BackupState`] |
@@ -36,7 +36,7 @@ pub(crate) fn object_of(key: &[u8]) -> Result<ObjectName> {
     ObjectName::read(reader)
 }
 
-/// Returns the key of an object that a standby has copied.
+/// Returns the key that records that a standby has copied this object.
 pub(crate) fn copy(name: ObjectName) -> Bytes {
     name.append_to(writer(b'o')).finish()
 }
@@ -54,18 +54,18 @@ pub(super) fn uploads() -> KeyRange {
 pub struct FailedBackup {
     /// When it failed, by the wall clock.
     pub at: Timestamp,
-    /// Why.
+    /// Why it failed.
     pub reason: String,
 }
 
-/// The last backups of an installation.
+/// The latest successful and the latest failed backup of an installation.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BackupState {
-    /// The last good backup.
+    /// The last successful backup.
     pub last: Option<BackupSummary>,
-    /// Name of the bucket or folder that contains it.
+    /// Name of the bucket or folder that contains the last successful backup.
     pub target: String,
-    /// The last failure, if no good backup followed.
+    /// The last failure, if no backup has succeeded since.
     pub failure: Option<FailedBackup>,
 }
 
@@ -80,7 +80,7 @@ impl BackupState {
         value.map(|value| Self::decode(&value)).transpose().map(Option::unwrap_or_default)
     }
 
-    /// Records a good backup.
+    /// Records a successful backup.
     pub(super) async fn succeeded(db: &Database, summary: BackupSummary, target: &str) -> Result<()> {
         let state = Self { last: Some(summary), target: target.to_owned(), failure: None };
         db.run_idempotent(async |tx| {

@@ -1,6 +1,6 @@
-//! Cuts sorted pairs into pieces, each an object of a backup. The position of a cut depends only on nearby
-//! keys. Changing a few pairs therefore changes only the pieces around them, and all other pieces keep their
-//! names.
+//! Cuts sorted pairs into pieces. Each piece becomes one object of the backup. The position of a cut depends
+//! only on nearby keys. Changing a few pairs therefore changes only the pieces around them, and all other
+//! pieces keep their names.
 
 use bytes::{Buf, Bytes};
 
@@ -26,7 +26,7 @@ pub(super) struct Chunker {
 }
 
 impl Chunker {
-    /// Adds the next pair, in key order. Returns a chunk if this pair ends it.
+    /// Adds the next pair, in key order. Returns a chunk if this pair completes one.
     pub(super) fn push(&mut self, key: &Bytes, value: &[u8]) -> Option<Chunk> {
         self.first.get_or_insert_with(|| key.clone());
         let before = self.content.len();
@@ -35,7 +35,7 @@ impl Chunker {
             self.content.extend_from_slice(part);
         }
         let (is, added) = (self.content.len(), self.content.len() - before);
-        // Each pair ends a chunk with a probability in proportion to its length.
+        // Each pair ends a chunk with a probability that is proportional to the pair's length.
         let is_cut = u64::from(crc32c::crc32c(key)) * u64::from(BACKUP_CHUNK_OCTETS)
             < added as u64 * u64::from(u32::MAX);
         let ends = is >= BACKUP_CHUNK_OCTETS_MAX || (is >= BACKUP_CHUNK_OCTETS_MIN && is_cut);
@@ -49,7 +49,7 @@ impl Chunker {
     }
 }
 
-/// Decodes the pairs of a chunk, as slices of it. `Corrupt` if they are not in order.
+/// Decodes the pairs of a chunk without copying them. `Corrupt` if the keys are not in order.
 pub(super) fn decode_pairs(mut content: Bytes) -> Result<Vec<Pair>> {
     let mut pairs: Vec<Pair> = Vec::new();
     while !content.is_empty() {

@@ -27,7 +27,7 @@ use crate::limits::{BACKUP_CONCURRENCY, MIGRATION_TIMEOUT};
 use crate::types::{BodyId, Secret, Timestamp};
 use crate::{Error, Result, durable_fs};
 
-/// Folders of objects that only backups have.
+/// Names of the objects and folders that exist only in a backup target.
 const METADATA: &str = "metadata";
 const BACKUPS: &str = "backups";
 const UNFINISHED: &str = "unfinished";
@@ -51,7 +51,7 @@ pub(super) struct TableWriter {
     index: TableIndex,
 }
 
-/// Pieces that exist in the target, and the number of octets that this run has written.
+/// The pieces that already exist in the target, and the number of octets that this run has written.
 #[derive(Default)]
 pub(super) struct WrittenBlobs {
     pub(super) known: Mutex<HashSet<BlobId>>,
@@ -60,7 +60,7 @@ pub(super) struct WrittenBlobs {
 }
 
 impl BackupTarget {
-    /// Connects to a bucket, without a request.
+    /// Creates a target for a bucket. Sends no request.
     pub fn bucket(config: &BucketConfig, cluster_key: Secret<[u8; 32]>) -> Result<Self> {
         Ok(Self::new(Bucket::connect(config)?, cluster_key))
     }
@@ -139,7 +139,7 @@ impl BackupTarget {
         Manifest::decode(&self.read(&manifest_path(at)).await?)
     }
 
-    /// Completes a backup.
+    /// Writes the manifest, which completes a backup.
     pub(super) async fn put_manifest(&self, manifest: &Manifest) -> Result<()> {
         self.write(&manifest_path(manifest.summary.at), &manifest.encode()).await.map(drop)
     }
@@ -148,7 +148,7 @@ impl BackupTarget {
         self.objects.delete_named(&manifest_path(at)).await
     }
 
-    /// Returns the names of the lists of copied objects that an unfinished backup has left.
+    /// Returns the names of the lists in which an unfinished backup has recorded the objects that it copied.
     pub(super) async fn unfinished(&self) -> Result<Vec<Path>> {
         let names = self.names(UNFINISHED).await?;
         Ok(names.into_iter().map(|name| Path::from_iter([UNFINISHED, &name])).collect())
@@ -160,7 +160,8 @@ impl BackupTarget {
         self.write(&Path::from_iter([UNFINISHED, &name]), content).await.map(drop)
     }
 
-    /// Reads and decrypts an object that only backups have. Errors include the object's name.
+    /// Reads and decrypts one of the backup's own objects, as opposed to a body object. Errors include the
+    /// object's name.
     pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
         let octets = self.objects.get_named(path).await?;
         self.key.open(path.as_ref().as_bytes(), &octets).map_err(|error| match error {
@@ -176,7 +177,7 @@ impl BackupTarget {
         self.objects.put_named(path, sealed).await.map(|()| octets)
     }
 
-    /// Returns the pieces of metadata that exist.
+    /// Returns the ids of the metadata pieces that exist in the target.
     pub(super) async fn blobs(&self) -> Result<HashSet<BlobId>> {
         Ok(self.names(METADATA).await?.iter().filter_map(|name| BlobId::parse(name)).collect())
     }

@@ -1,4 +1,4 @@
-//! Backups of an installation in a folder, and restores from them, compared message by message.
+//! Tests that back up an installation to a folder, restore it, and compare the result message by message.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -173,7 +173,7 @@ async fn restore_adds_only_what_is_missing() {
     assert_eq!((first.accounts, first.messages, first.objects, first.missing_objects), (1, 27, 4, 0));
     assert!(first.is_exact);
 
-    // Deletes a mailbox, moves a message, and deletes the rest of INBOX with the bodies.
+    // Deletes a mailbox, moves a message, and deletes the other messages of INBOX together with their bodies.
     let id = async |name: &str| home.mail.mailbox(ann.0, &named(name)).await.expect("exists").id;
     home.mail.delete_mailbox(ann.0, &named("Work/2026")).await.expect("deleted");
     let (inbox, archive) = (id("INBOX").await, id("Archive").await);

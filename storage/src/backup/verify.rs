@@ -1,4 +1,4 @@
-//! Verifies backups: reads everything that they need, and compares it with its checksums.
+//! Verifies backups: reads everything that they need, and checks it against the stored checksums.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -32,7 +32,7 @@ pub struct BackupVerification {
     pub objects: u64,
     /// Total length of those objects, in octets.
     pub octets: u64,
-    /// Number of all problems.
+    /// Total number of problems.
     pub problem_count: u64,
     /// The first [`BACKUP_PROBLEMS_LISTED`] problems.
     pub problems: Vec<BackupProblem>,
@@ -46,7 +46,8 @@ struct Verification {
 
 impl BackupTarget {
     /// Verifies all backups. Reads all metadata and all objects with message bodies. With `is_quick`, checks
-    /// only the existence and length of those objects. Calls `progress` with the number of objects checked.
+    /// only the existence and length of the body objects. Calls `progress` with the number of objects
+    /// checked.
     pub async fn verify(
         &self,
         is_quick: bool,

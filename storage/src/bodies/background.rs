@@ -1,5 +1,5 @@
-//! Background tasks of the body store. The node that holds the lease packs and collects garbage. Every node
-//! repeats the check of the bucket until it succeeds.
+//! Background tasks of the body store. The node that holds the lease packs staged bodies and collects
+//! garbage. Every node repeats the check of the bucket until it succeeds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use crate::types::Backoff;
 
 /// Interval between checks of a bucket that could not be checked at startup.
 const CHECKED_EVERY: Duration = Duration::from_secs(10);
-/// How often the packing node looks for bodies that other nodes have staged, since nothing notifies it of
-/// them.
+/// How often the packing node looks for bodies that other nodes have staged, since it gets no notification
+/// about those bodies.
 const LOOKED_EVERY: Duration = Duration::from_secs(5);
-/// First delay after a failed packing run; doubles, with jitter.
+/// First delay after a failed packing run. The delay doubles with each failure, and has jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Longest delay after a failed packing run. Packing resumes at most this long after the object store has
 /// recovered, and earlier if another request notices the recovery.
@@ -34,7 +34,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(30);
 pub(super) struct PackFailure {
     /// Delay before the next run, without jitter. Ends early if the object store recovers.
     pub(super) pause: Duration,
-    /// Number of failed requests when the run started. Any request that failed after that may be the cause of
+    /// Counts of failed requests at the start of the run. Any request that failed later may be the cause of
     /// the run's failure.
     pub(super) known_failures: Failures,
 }
@@ -68,13 +68,13 @@ impl BodyStore {
         }
     }
 
-    /// Returns a handle to the lease for packing and garbage collection. If two nodes held it at once, they
-    /// would only duplicate work.
+    /// Returns a handle to the lease for packing and garbage collection. If two nodes held the lease at once,
+    /// the only harm would be duplicated work.
     fn lease(&self) -> Lease {
         self.lease_of(keys::lease())
     }
 
-    /// Returns this node's handle to the lease with this key, in the body store's database.
+    /// Returns this node's handle to the lease that is stored under `key` in the body store's database.
     pub(crate) fn lease_of(&self, key: Bytes) -> Lease {
         let BodyStoreConfig { node_id, single_node, .. } = self.inner.config;
         Lease::new(self.inner.db.clone(), key, node_id, single_node)
@@ -126,9 +126,9 @@ impl BodyStore {
         }
     }
 
-    /// Waits until a segment's worth is staged or `max_staged_age` has passed. After a failure, waits instead
-    /// until the backoff ends or the object store recovers. The store has recovered when it answers any
-    /// request or, if only writes had failed, when it accepts a write.
+    /// Waits until enough bodies for a segment are staged or `max_staged_age` has passed. After a failure,
+    /// waits instead until the backoff ends or the object store recovers. If reads had failed, any answer
+    /// from the object store counts as recovery. If only writes had failed, a write must succeed.
     pub(super) async fn wait_for_next_pack(
         &self,
         failed: Option<PackFailure>,
@@ -146,7 +146,7 @@ impl BodyStore {
         };
     }
 
-    /// Waits until a segment's worth is staged, by this node or others.
+    /// Waits until this node or other nodes have staged enough bodies for a segment.
     async fn segment_staged(&self, is_leaseholder: &tokio::sync::watch::Receiver<bool>) {
         let wanted = &self.inner.pack_hint.wanted;
         if self.inner.config.single_node {

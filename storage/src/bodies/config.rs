@@ -13,17 +13,18 @@ pub struct BodyStoreConfig {
     /// Longest body, in octets, that is committed with the metadata and packed later. A longer one is
     /// streamed to an object of its own.
     pub staging_octets: usize,
-    /// Octets of longer bodies that may be stored in the metadata while the object store is unavailable.
-    /// Beyond this limit, writing such a body fails with `DiskFull`; shorter ones are still staged.
+    /// Total octets of long bodies (above `staging_octets`) that may be stored in the metadata while the
+    /// object store is unavailable. Beyond this limit, writing a long body fails with `DiskFull`; short
+    /// bodies are still staged.
     pub max_fallback_octets: u64,
-    /// Staged octets that trigger writing a segment.
+    /// A segment is written once this many octets are staged.
     pub segment_octets: usize,
     /// Longest time that a body stays staged before its segment is written.
     pub max_staged_age: Duration,
     /// Part length of multipart uploads, in octets. S3 requires at least 5 MiB.
     pub part_octets: usize,
-    /// Memory for all concurrent uploads of long bodies, in octets. Each upload needs memory for two parts. A
-    /// writer waits for memory for at most `retry_timeout`, then stores its body in the metadata, as if the
+    /// Memory for all concurrent uploads of long bodies, in octets. Each upload needs memory for two parts.
+    /// If a writer gets no memory within `retry_timeout`, it stores its body in the metadata, as if the
     /// object store were unavailable.
     pub upload_octets: usize,
     /// Memory for decrypted frames, in octets.
@@ -39,8 +40,8 @@ pub struct BodyStoreConfig {
     /// Whether no other node uses the store, as with the `local` engine. Packing and garbage collection then
     /// start at once, without waiting for the lease of an earlier process to expire.
     pub single_node: bool,
-    /// Id of this node, the same after every restart, so that it still owns the worker lease that it held
-    /// before a crash. Without an id, that lease must expire first.
+    /// Id of this node. It stays the same across restarts, so that the node still owns the worker lease that
+    /// it held before a crash. Without an id, that lease must expire first.
     pub node_id: Option<u64>,
     /// Id for the bucket's ownership marker if the store is new; `None`: a random one. All nodes of a cluster
     /// must pass the same id.

@@ -1,4 +1,4 @@
-//! Checks of everything that the body store decodes, from the metadata and from the bucket.
+//! Fuzz checks for everything that the body store decodes from the metadata or from the bucket.
 
 use bytes::Bytes;
 
@@ -15,7 +15,7 @@ use crate::fuzzing::{Check, assert_round_trip};
 use crate::migrate::{copied_object, upload_of};
 use crate::types::BodyId;
 
-/// The order is part of the fuzz corpus: append only.
+/// The fuzz corpus depends on the order of these checks, so only append.
 pub(crate) const CHECKS: &[Check] = &[body, segment, upload, reference, footer, domain_key, frame];
 
 fn body(octets: &Bytes) -> Result<()> {
@@ -49,8 +49,8 @@ pub(crate) fn noted(octets: &Bytes) -> Result<()> {
     })
 }
 
-/// Decodes the octets as a footer with a matching trailer, or else as a whole object that ends with its own
-/// footer and trailer.
+/// Decodes the octets as a bare footer, for which a matching trailer is generated. If that fails, decodes
+/// them as a whole object that ends with a footer and a trailer.
 fn footer(octets: &Bytes) -> Result<()> {
     let whole = |object: &[u8]| {
         let at = object.len().checked_sub(TRAILER_OCTETS).ok_or_else(|| body::corrupt("short object"))?;
@@ -70,8 +70,8 @@ fn domain_key(octets: &Bytes) -> Result<()> {
     domain_keys::decode_copy(octets).map(|_| ())
 }
 
-/// Encrypts the input as a frame and opens it. The input consists of the expected plaintext length (two
-/// octets), the codec and the content.
+/// Encrypts the input as a frame and decrypts it again. The input consists of the expected plaintext length
+/// (two octets), the codec and the content.
 fn frame(octets: &Bytes) -> Result<()> {
     let Some((expected, encoded)) = octets.split_first_chunk::<2>() else { return Ok(()) };
     let expected = usize::from(u16::from_be_bytes(*expected));

@@ -1,12 +1,12 @@
-//! Message body store: encrypts bodies, packs them into segments in object storage, reads ranges of them and
-//! deletes unreferenced ones.
+//! Message body store: encrypts bodies, packs them into segments in object storage, reads ranges of bodies,
+//! and deletes unreferenced bodies.
 //!
 //! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
 //! `ObjectUpload`); reading (`BodyReader`, `FrameCache`); packing staged bodies (`PackBacklog`,
 //! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
-//! without metadata; the objects that the metadata names (`named_objects`). Below these: domain keys and
-//! encryption, frames, stored forms and keys, and `objects`, the client of the object store. `migrate` copies
-//! bodies to another bucket.
+//! without metadata; the objects that the metadata names (`named_objects`). These modules build on domain
+//! keys and encryption, frames, stored records and their keys, and `objects`, the client of the object store.
+//! `migrate` copies bodies to another bucket.
 
 mod background;
 mod config;

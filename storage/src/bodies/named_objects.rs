@@ -18,7 +18,7 @@ pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(Objec
         Some(&subspace::SEGMENT) => {
             let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
             let segment = ObjectName::Segment(SegmentId(reader.fixed()?));
-            // Longer keys list the bodies in the segment.
+            // A longer key is not the segment's own record, but lists one of the bodies in the segment.
             if !reader.rest().is_empty() {
                 return Ok(None);
             }
@@ -33,12 +33,12 @@ pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(Objec
     }
 }
 
-/// Returns the ranges with all pairs that name objects.
+/// Returns the key ranges that contain all pairs that name objects.
 pub(crate) fn naming_ranges() -> [KeyRange; 2] {
     [keys::segments(), keys::bodies()]
 }
 
-/// Returns the object that may have been deleted together with this key.
+/// Given a key that was cleared, returns the object that may have been deleted along with it.
 pub(crate) fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     match key.first() {
         Some(&subspace::UPLOAD) => ObjectName::of_key(key).ok(),
@@ -94,8 +94,8 @@ pub(crate) async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<us
     pairs.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
 }
 
-/// Returns the first body with an id of at least `id`, and the object that contains it, if any. A random id
-/// thus selects a random body. `None` if no body follows.
+/// Returns the first body with an id of at least `id`, and its object if the body is stored in one. A random
+/// id thus selects a random body. `None` if no body follows.
 pub(crate) async fn body_after(
     tx: &mut Transaction,
     id: BodyId,

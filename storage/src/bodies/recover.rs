@@ -1,5 +1,5 @@
 //! Reads bodies from the object store alone, given the cluster key, after the metadata was lost. The objects
-//! record each body's owners at the time of packing, so later changes to the messages are unknown.
+//! record each body's owners at the time of packing, so later changes to the messages cannot be recovered.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -71,9 +71,9 @@ impl BucketRecovery {
         Ok(Self { objects, domains })
     }
 
-    /// Streams the bodies of each object, with the objects in no particular order. An object with a damaged
-    /// footer yields an error, and the stream continues. A body that was moved to another object may be
-    /// returned twice.
+    /// Streams one list of bodies per object. The objects come in no particular order. An object with a
+    /// damaged footer yields an error, and the stream continues. A body that was moved to another object may
+    /// be returned twice.
     pub fn objects(&self) -> impl Stream<Item = Result<Vec<RecoverableBody>>> + Send + '_ {
         let listed = stream::iter(&ObjectName::FOLDERS[..2]).flat_map(|folder| self.objects.list(folder));
         listed

@@ -1,4 +1,4 @@
-//! Adds, moves and drops references to bodies. A body is kept as long as it has one.
+//! Adds, moves and drops references to bodies. A body is kept as long as it has at least one reference.
 
 use bytes::Bytes;
 
@@ -10,7 +10,7 @@ use crate::types::{AccountId, BodyId, MailboxKey, Uid};
 use crate::{Error, Result};
 
 impl BodyStore {
-    /// Returns the locations of at most `limit` messages of the account that have this body.
+    /// Returns the mailbox and UID of at most `limit` of the account's messages that use this body.
     pub(crate) async fn messages_with(
         &self,
         tx: &mut Transaction,
@@ -28,8 +28,9 @@ impl BodyStore {
         Ok(found)
     }
 
-    /// Adds a reference to a committed body. The transaction must have read, with a conflict range, the
-    /// record that holds another reference; otherwise the body could be deleted before the commit.
+    /// Adds a reference to a committed body. The transaction must already have read, with a conflict range, a
+    /// record that holds another reference to the same body. Otherwise the body could be deleted before the
+    /// commit.
     pub fn add_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) {
         tx.set(keys::reference(id, owner), Bytes::new());
     }
@@ -37,8 +38,8 @@ impl BodyStore {
     /// Adds a reference to a body to which the caller holds no other reference. `Invalid` if the body was
     /// deleted. If it is deleted before the commit, the commit fails.
     pub async fn add_checked_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) -> Result<()> {
-        // This read adds a conflict range, because garbage collection clears this record when it deletes the
-        // body.
+        // This read adds a conflict range on the body's record. Garbage collection clears that record when it
+        // deletes the body, so a concurrent deletion makes this commit fail.
         if tx.get(&keys::body(id)).await?.is_none() {
             return Err(Error::Invalid(format!("body {id} no longer exists").into()));
         }
@@ -46,7 +47,7 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Drops a reference. After the last one is dropped, garbage collection deletes the body.
+    /// Drops a reference. After the last reference is dropped, garbage collection deletes the body.
     pub fn drop_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) {
         tx.clear(keys::reference(id, owner));
         tx.set(keys::gc_candidate(id), Bytes::new());

@@ -35,7 +35,8 @@ pub(super) struct Inner {
     /// Whether a check of the bucket has succeeded.
     pub(super) is_checked: AtomicBool,
     pub(super) pack_hint: PackTrigger,
-    /// Whether the last wait for the standbys timed out. Only the first timeout in a row is logged.
+    /// Whether the last wait for the standbys timed out. Of several consecutive timeouts, only the first is
+    /// logged.
     pub(super) is_standby_slow: AtomicBool,
     /// Serializes packing: two concurrent runs would do the same work twice.
     pub(super) packing: tokio::sync::Mutex<()>,
@@ -43,8 +44,8 @@ pub(super) struct Inner {
 }
 
 impl BodyStore {
-    /// Opens the body store, without a request to the bucket. `Invalid` if the store was created with another
-    /// cluster key, or if a setting is out of range.
+    /// Opens the body store, without sending a request to the bucket. `Invalid` if the store was created with
+    /// another cluster key, or if a setting is out of range.
     pub async fn open(
         db: Database,
         bucket: impl Into<Bucket>,
@@ -56,7 +57,7 @@ impl BodyStore {
         Self::open_owned(db, bucket.into(), cluster_key, (config, Some(claim))).await
     }
 
-    /// Opens the bodies of a backup, in a bucket without ownership marker. They can only be read.
+    /// Opens the bodies of a backup for reading only. The bucket needs no ownership marker.
     pub(crate) async fn open_copy(
         db: Database,
         bucket: Bucket,

@@ -23,12 +23,12 @@ use crate::{Error, Result};
 /// What a verification checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct VerifyOptions {
-    /// Whether to read and decrypt every body, and to check every object's footer. Otherwise only checks that
-    /// everything exists.
+    /// Whether to read and decrypt every body, and to check every object's footer. If false, verification
+    /// only checks that everything exists.
     pub read_bodies: bool,
 }
 
-/// Progress of a verification; once it has ended, its result.
+/// Progress of a running verification, or the result of a finished one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VerifyReport {
     /// Bodies checked.
@@ -41,7 +41,7 @@ pub struct VerifyReport {
     pub references: u64,
     /// Objects checked.
     pub objects: u64,
-    /// Number of all problems.
+    /// Total number of problems.
     pub problem_count: u64,
     /// The first [`VERIFY_PROBLEMS_LISTED`] problems.
     pub problems: Vec<Problem>,
@@ -64,7 +64,7 @@ pub enum Problem {
         /// The message or queue entry.
         owner: Owner,
     },
-    /// A body without references that garbage collection does not know of: space is wasted.
+    /// A body has no references, but garbage collection does not know about it: space is wasted.
     Unreferenced {
         /// The body.
         body: BodyId,
@@ -81,7 +81,7 @@ pub enum Problem {
         /// Description of the error.
         what: String,
     },
-    /// An object with an unreadable footer: its bodies could not be recovered from it alone.
+    /// An object with an unreadable footer: its bodies could not be recovered without the metadata.
     Footer {
         /// Its path.
         object: String,
@@ -90,7 +90,7 @@ pub enum Problem {
     },
 }
 
-/// Lengths of segments, cached. `None` if the object is missing.
+/// Cached length of each segment's object. `None` if the object is missing.
 type Sizes = HashMap<SegmentId, Option<u64>>;
 
 impl BodyStore {
@@ -268,7 +268,7 @@ enum BodyCheckResult {
 }
 
 impl BodyCheck<'_> {
-    /// Checks one body. Reports a problem only if the record is still the same afterwards.
+    /// Checks one body. Reports a problem only if the body's record did not change during the check.
     async fn body(self, key: Bytes, mut value: Bytes) -> Result<BodyCheckResult> {
         let id = keys::body_of(&key)?;
         loop {
@@ -332,7 +332,7 @@ impl BodyCheck<'_> {
         }
     }
 
-    /// Returns whether the body has no reference and garbage collection does not know of it.
+    /// Returns whether the body has no reference and garbage collection does not know about it.
     async fn is_leaked(&self, id: BodyId) -> Result<bool> {
         let one = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
         let mut tx = self.bodies.inner.db.begin();
@@ -343,7 +343,7 @@ impl BodyCheck<'_> {
         Ok(!known && tx.get_snapshot(&keys::body(id)).await?.is_some())
     }
 
-    /// Checks that the octets named by the record exist in full length; otherwise `Corrupt`.
+    /// Fails with `Corrupt` unless the octets that the record names exist in their full length.
     async fn check_location(&self, id: BodyId, record: &BodyRecord) -> Result<()> {
         let sealed = record.header.sealed_octets();
         let missing = |what: &str| Err(Error::Corrupt(what.to_owned().into()));

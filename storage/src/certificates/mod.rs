@@ -1,6 +1,7 @@
-//! Certificates that nodes order from a certificate authority (ACME), shared by all of them: the certificates
-//! with their keys, the account at the authority, the answers to its challenges, failed orders, and the lease of
-//! the node that orders. Secrets are encrypted with the cluster key. The protocol is in a higher layer.
+//! State that all nodes share for ordering certificates from a certificate authority (ACME): the certificates
+//! with their keys, the account at the authority, the answers to the authority's challenges, failed orders,
+//! and the lease of the node that places orders. Secrets are encrypted with the cluster key. The ACME
+//! protocol itself is in a higher layer.
 //!
 //! Reading order: [`model`], `records` (keys and stored forms), [`store`].
 

@@ -2,14 +2,15 @@
 
 use crate::types::{Secret, Timestamp};
 
-/// Identifies a certificate by the names that it is ordered for, in any order.
+/// Identifies a certificate by the set of names for which it is ordered. The sequence of the names does not
+/// matter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CertificateId(pub(super) [u8; 32]);
 
 /// A certificate from the authority.
 #[derive(Debug, Clone)]
 pub struct IssuedCertificate {
-    /// Names in it: host names, with `*.` for all subdomains, and IP addresses.
+    /// Names in the certificate: host names, with `*.` for all subdomains, and IP addresses.
     pub names: Vec<String>,
     /// Certificate chain in PEM, leaf first.
     pub chain: String,
@@ -19,7 +20,7 @@ pub struct IssuedCertificate {
     pub expires: Timestamp,
 }
 
-/// An order that failed and is to be repeated. Times are those of the store clock.
+/// A certificate order that failed and will be retried. Times are those of the store clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FailedOrder {
     /// Failures since the last success.
@@ -30,7 +31,7 @@ pub struct FailedOrder {
     pub limited_until: Timestamp,
 }
 
-/// A challenge by which the authority checks a name.
+/// A challenge by which the authority checks control of a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Challenge<'a> {
     /// Request for a path that ends with this token (HTTP-01).
@@ -59,7 +60,7 @@ impl CertificateId {
 }
 
 impl IssuedCertificate {
-    /// Returns its id.
+    /// Returns the certificate's id.
     pub fn id(&self) -> CertificateId {
         CertificateId::of(&self.names)
     }

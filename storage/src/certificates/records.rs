@@ -86,13 +86,13 @@ pub(super) fn certificates() -> KeyRange {
     KeyRange::prefix(&below(CERTIFICATE).finish())
 }
 
-/// Incremented by every change of a certificate, for watches.
+/// Key of a counter that is incremented whenever a certificate changes, so that nodes can watch it.
 pub(super) fn changed_key() -> Bytes {
     below(CHANGED).finish()
 }
 
-/// Returns the key of an ACME account. The directory's URL is hashed, since it may exceed the length limit of
-/// keys.
+/// Returns the key of an ACME account. The URL of the ACME directory is hashed, since it may exceed the
+/// length limit of keys.
 pub(super) fn account_key(directory: &str) -> Bytes {
     below(ACCOUNT).fixed(blake3::hash(directory.as_bytes()).as_bytes()).finish()
 }

@@ -33,7 +33,8 @@ impl CertificateStore {
         Self { database, cluster_key, node_id, single_node }
     }
 
-    /// Returns the lease of the node that orders certificates. Only its holder changes anything.
+    /// Returns the lease of the node that orders certificates. Only the holder of the lease changes the
+    /// stored data.
     pub fn lease(&self) -> Lease {
         Lease::new(self.database.clone(), records::lease_key(), self.node_id, self.single_node)
     }
@@ -43,8 +44,8 @@ impl CertificateStore {
         self.database.now().await
     }
 
-    /// Returns all certificates, and a watch that completes once they may have changed. A certificate is left
-    /// out if its key was encrypted with another cluster key.
+    /// Returns all certificates, and a watch that completes once the certificates may have changed. A
+    /// certificate is left out if its key was encrypted with another cluster key.
     pub async fn certificates(&self) -> Result<(Vec<IssuedCertificate>, Watch)> {
         let read = async |tx: &mut Transaction| {
             let pairs = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
@@ -62,8 +63,8 @@ impl CertificateStore {
         Ok((certificates, changed))
     }
 
-    /// Stores a certificate in place of the one for the same names, deletes the record of failed orders for
-    /// it, and deletes certificates that have expired at `now` (by the wall clock).
+    /// Stores a certificate in place of any certificate for the same names, deletes the record of its failed
+    /// orders, and deletes certificates that have expired at `now` (by the wall clock).
     pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
         let id = new.id();
         let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());
@@ -84,8 +85,8 @@ impl CertificateStore {
         self.database.run_idempotent(put).await
     }
 
-    /// Returns the credentials of the account at the authority with this ACME directory URL. `None` if none
-    /// are stored, or if this cluster key cannot decrypt them.
+    /// Returns the credentials of the account at the authority that the ACME directory URL `directory`
+    /// identifies. `None` if none are stored, or if this cluster key cannot decrypt them.
     pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
         let key = records::account_key(directory);
         let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
@@ -151,7 +152,7 @@ impl CertificateStore {
         self.database.run_idempotent(put).await
     }
 
-    /// Deletes the answers to all challenges, after an order.
+    /// Deletes the answers to all challenges. Call this after an order has ended.
     pub async fn clear_challenges(&self) -> Result<()> {
         let clear = async |tx: &mut Transaction| {
             tx.clear_range(records::challenges());

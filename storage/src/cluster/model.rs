@@ -21,8 +21,8 @@ pub struct ClusterId(pub [u8; 16]);
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fingerprint(pub [u8; 32]);
 
-/// Address at which other nodes reach a node: `HOST:PORT`. The host is a name or an IP address, IPv6 in
-/// brackets.
+/// Address at which other nodes reach a node: `HOST:PORT`. The host is a name or an IP address. An IPv6
+/// address is in brackets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct NodeAddress(String);
@@ -50,17 +50,17 @@ pub struct ClusterIdentity {
 /// A node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
-    /// Never reused.
+    /// Id of the node. Ids are never reused.
     pub id: NodeId,
     /// Where other nodes connect to it.
     pub address: NodeAddress,
     /// Public key of its latest certificate.
     pub key: Fingerprint,
-    /// When that certificate expires.
+    /// When its latest certificate expires.
     pub certified_until: Timestamp,
     /// When it joined.
     pub joined: Timestamp,
-    /// When it was removed. Other nodes no longer accept it.
+    /// When it was removed. Other nodes do not accept a removed node.
     pub removed: Option<Timestamp>,
     /// Highest data format that its release reads.
     pub data_format: DataFormat,
@@ -68,14 +68,16 @@ pub struct Node {
     pub site: Site,
 }
 
-/// What a node's configuration states about it: its region, its mail hosts, and whether it is a frontend.
+/// Properties that a node's configuration sets: the node's region, its mail hosts, and whether it is a
+/// frontend.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Site {
-    /// Its region; `None` if it states none.
+    /// The node's region; `None` if none is configured.
     pub region: Option<RegionName>,
-    /// Names for MX records under which it accepts mail.
+    /// Host names under which the node accepts mail, as they appear in MX records.
     pub mail_hosts: Vec<DomainName>,
-    /// Whether it is a frontend: it serves clients, stores nothing, and leaves the cluster when it stops.
+    /// Whether the node is a frontend, which serves clients, stores nothing, and leaves the cluster when it
+    /// stops.
     pub is_frontend: bool,
 }
 
@@ -117,8 +119,8 @@ impl JoinSecret {
         text
     }
 
-    /// Returns the hash that is stored and looked up. The time of a look-up depends on the hash alone, which
-    /// does not reveal the token. A plain SHA-256 is enough: 192 random bits cannot be guessed.
+    /// Returns the hash that is stored and looked up. The duration of a lookup depends only on the hash, so
+    /// timing does not reveal the token. A plain SHA-256 is enough: 192 random bits cannot be guessed.
     pub(super) fn hash(&self) -> [u8; 32] {
         sha256(self.0.expose())
     }

@@ -37,7 +37,8 @@ pub(super) struct NodeRecord {
     pub(super) certified_until: Timestamp,
     pub(super) joined: Timestamp,
     pub(super) removed: Option<Timestamp>,
-    /// A release that does not know this field drops it when it rewrites its own node's record.
+    /// If a node runs a release that does not know this field, the field is dropped when that node rewrites
+    /// its own record.
     #[serde(default)]
     pub(super) data_format: DataFormat,
     #[serde(default)]
@@ -115,7 +116,7 @@ pub(super) fn primary_region_key() -> Bytes {
     below(PRIMARY_REGION).finish()
 }
 
-/// Incremented by every change of a node, for watches.
+/// Key of a counter that is incremented whenever a node changes, so that other nodes can watch it.
 pub(super) fn changed_key() -> Bytes {
     below(CHANGED).finish()
 }

@@ -39,7 +39,7 @@ pub struct NewNode {
     pub certified_until: Timestamp,
 }
 
-/// A node that joins without a token: it has proven that it knows the cluster's secret.
+/// A node that joins without a token, because it has proven that it knows the cluster's secret.
 #[derive(Debug, Clone)]
 pub struct TrustedNode {
     /// Address at which it will be reachable.
@@ -55,13 +55,13 @@ pub struct TrustedNode {
 }
 
 impl Roster {
-    /// Uses the database that all nodes share. `cluster_key` encrypts the CA key.
+    /// Creates a handle on the database that all nodes share. `cluster_key` encrypts the CA key.
     pub fn new(database: Database, cluster_key: Secret<[u8; 32]>) -> Self {
         Self { database, cluster_key }
     }
 
-    /// Creates the cluster. Does nothing if it exists already; `Exists` if the database holds another
-    /// cluster.
+    /// Creates the cluster. Does nothing if this cluster exists already; `Exists` if the database holds
+    /// another cluster.
     pub async fn bootstrap(&self, founding: &ClusterBootstrap) -> Result<()> {
         let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = &founding.cluster;
         let sealed_key = ca_key::seal(&self.cluster_key, *id, authority_key);
@@ -89,12 +89,12 @@ impl Roster {
         Ok(ClusterIdentity { id, ca_certificate: authority, authority_key, founded })
     }
 
-    /// Returns all nodes by id, including removed ones.
+    /// Returns all nodes, sorted by id, including removed ones.
     pub async fn nodes(&self) -> Result<Vec<Node>> {
         self.database.run(async |tx| all(tx).await).await
     }
 
-    /// Returns all nodes, and a watch that completes once they may have changed.
+    /// Returns all nodes, and a watch that completes once the nodes may have changed.
     pub async fn watched_nodes(&self) -> Result<(Vec<Node>, Watch)> {
         self.database
             .run(async |tx| {
@@ -104,7 +104,7 @@ impl Roster {
             .await
     }
 
-    /// Returns the region of the voters; `None` if they have stated none.
+    /// Returns the region of the voters; `None` if the voters have no region configured.
     pub async fn primary_region(&self) -> Result<Option<RegionName>> {
         let value = self.database.run(async |tx| tx.get(&records::primary_region_key()).await).await?;
         Ok(value.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?.map(|record| record.region))
@@ -123,7 +123,8 @@ impl Roster {
         self.database.run_idempotent(write).await
     }
 
-    /// Creates a token with which `uses` nodes can join until it `expires`, and deletes expired ones.
+    /// Creates a token with which up to `uses` nodes can join until the time `expires`. Also deletes expired
+    /// tokens.
     pub async fn create_token(
         &self,
         token: &JoinSecret,
@@ -156,7 +157,7 @@ impl Roster {
         self.database.run_once(OperationId::random(), create).await
     }
 
-    /// Revokes all tokens. Returns how many had not expired.
+    /// Revokes all tokens. Returns how many of them were still valid.
     pub async fn revoke_tokens(&self, now: Timestamp) -> Result<u64> {
         let withdraw = async |tx: &mut Transaction| {
             let mut good = 0;
@@ -180,8 +181,9 @@ impl Roster {
         self.database.run(check).await
     }
 
-    /// Adds a node and returns its id. The same token and key get the same id again, so that a node can retry
-    /// after losing the response. `Invalid` if the token is unknown, used up or expired.
+    /// Adds a node and returns its id. A repeated call with the same token and key returns the same id, so
+    /// that a node can retry after losing the response. `Invalid` if the token is unknown, used up or
+    /// expired.
     pub async fn add_node(&self, admission: &NewNode, now: Timestamp) -> Result<NodeId> {
         let hash = admission.token.hash();
         let operation = admission_operation(&admission.token, &admission.key);
@@ -195,8 +197,8 @@ impl Roster {
         self.database.run_once(operation, admit).await.map(NodeId)
     }
 
-    /// Adds a node that needs no token, and returns its id. The same key gets the same id again; `Invalid` if
-    /// that node was removed.
+    /// Adds a node that needs no token, and returns its id. A repeated call with the same key returns the
+    /// same id. `Invalid` if the node with that key was removed.
     pub async fn add_trusted_node(&self, new: &TrustedNode, now: Timestamp) -> Result<NodeId> {
         let admit = async |tx: &mut Transaction| {
             if let Some(known) = all(tx).await?.into_iter().find(|node| node.key == new.key) {
@@ -241,8 +243,8 @@ impl Roster {
         self.database.run_once(OperationId::random(), remove).await
     }
 
-    /// Deletes the records of removed frontends whose certificates have expired, so that the list does not grow with
-    /// each frontend that ever ran. Returns how many.
+    /// Deletes the records of removed frontends whose certificates have expired, so that the list does not
+    /// grow with each frontend that ever ran. Returns the number of deleted records.
     pub async fn forget_frontends(&self, now: Timestamp) -> Result<u64> {
         let forget = async |tx: &mut Transaction| {
             let mut forgotten = 0;
@@ -259,8 +261,8 @@ impl Roster {
     }
 
     /// After a data loss, removes all nodes except `kept`, the nodes that hold this database. The other nodes
-    /// may remember lost commits, and may have ids that are no longer in the store. Call this before serving
-    /// any node.
+    /// may still hold state from lost commits, and may have ids that are no longer in the store. Call this
+    /// before serving any node.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Cluster).await? else { return Ok(()) };

@@ -33,7 +33,7 @@ pub struct NewAccount {
 }
 
 impl NewAccount {
-    /// Returns an account with an address and nothing else.
+    /// Returns a new account with this address and defaults for all other properties.
     pub fn at(address: Address) -> Self {
         let (name, password_hash, quota_octets, forward) = (String::new(), None, None, Vec::new());
         Self { address, name, password_hash, quota_octets, forward, shared: false, scram: Vec::new() }
@@ -65,10 +65,10 @@ impl NewAccount {
 
 impl Directory {
     /// Creates an account. Before the account is written, `init_mailboxes` creates its data in other stores,
-    /// so that every account that can be found has its mailboxes. If `init_mailboxes` returns `Exists`, the
-    /// id was used before (the stores were restored to different moments), and another id is tried. Fails
-    /// with `Exists` if the address is already an account or alias. A crash between the two steps leaves
-    /// mailboxes that nothing can reach; their id is not reused.
+    /// so that no account is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the id
+    /// was used before (the stores were restored to different moments), and another id is tried. Fails with
+    /// `Exists` if the address is already an account or alias. A crash after `init_mailboxes` but before the
+    /// account is written leaves unreachable mailboxes; their account id is not reused.
     pub async fn create_account<F>(
         &self,
         new: NewAccount,
@@ -98,8 +98,8 @@ impl Directory {
         self.account(id).await?.ok_or_else(|| missing(&account.address))
     }
 
-    /// Changes an account. Id, domain, address, mail group, creation time and session epoch stay, even if `update`
-    /// changes them.
+    /// Changes an account. Id, domain, address, mail group, creation time and session epoch keep their
+    /// values, even if `update` changes them.
     pub async fn update_account(
         &self,
         id: AccountId,
@@ -192,7 +192,8 @@ impl Directory {
         .await
     }
 
-    /// Lists deleted accounts that still have mail to be removed, lowest id first, starting after `after`.
+    /// Lists the deleted accounts for which mail still has to be removed, lowest id first, starting after
+    /// `after`.
     pub async fn deleted_accounts(
         &self,
         after: Option<AccountId>,
@@ -215,7 +216,8 @@ impl Directory {
         entries.iter().map(|(_, value)| R::decode(value).map(Into::into)).collect()
     }
 
-    /// Removes the record of a deleted account, and its personal aliases. To be called once all its mail is removed.
+    /// Removes the record of a deleted account, and its personal aliases. Call this once all of the account's
+    /// mail has been removed.
     pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
         self.delete_all_indexed(keys::owned_aliases(id)).await?;
         self.shared
@@ -231,8 +233,8 @@ impl Directory {
     }
 }
 
-/// Writes a new account; on an error, writes nothing. Returns the affected cache keys, except the one for the
-/// members of its domain. `NotFound` if the domain was deleted or replaced.
+/// Writes a new account; on an error, writes nothing. Returns the affected cache keys, except the key for the
+/// domain's list of accounts (`CacheKey::Members`). `NotFound` if the domain was deleted or replaced.
 pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> Result<[CacheKey; 2]> {
     let (id, domain) = (account.id, account.domain);
     if domain_in(tx, account.address.domain()).await? != domain {
@@ -272,7 +274,7 @@ async fn domain_of_free_address(tx: &mut Transaction, address: &Address) -> Resu
     }
 }
 
-/// Returns whether the record of an address belongs to an account, alias or group.
+/// Returns whether an address with this record is in use by an account, alias or group.
 fn is_taken(record: Option<bytes::Bytes>) -> Result<bool> {
     let record = record.map(|value| AddressRecord::decode(&value)).transpose()?;
     Ok(matches!(record, Some(AddressRecord::Account(_) | AddressRecord::Alias(..) | AddressRecord::Group(_))))

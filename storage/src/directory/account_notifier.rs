@@ -1,5 +1,6 @@
 //! Notifies subscribers that an account may have changed. Accounts share a fixed number of channels, which
-//! avoids one channel per account. A notification is only a hint: it may be meant for another account.
+//! avoids one channel per account. A notification is therefore only a hint: it may be meant for another
+//! account on the same channel.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,11 +10,11 @@ use tokio::sync::watch;
 use crate::limits::ACCOUNT_NOTIFIER_SHARDS;
 use crate::types::AccountId;
 
-/// Cheap to clone; clones share the channels.
+/// The notification channels of all accounts. Cheap to clone; clones share the channels.
 #[derive(Clone)]
 pub(super) struct AccountNotifier(Arc<[watch::Sender<()>]>);
 
-/// Channels to notify together, each once.
+/// A set of channels to notify. Each channel in it is notified once.
 #[derive(Default)]
 pub(super) struct Shards(BTreeSet<usize>);
 
@@ -34,7 +35,7 @@ impl AccountNotifier {
         Self((0..ACCOUNT_NOTIFIER_SHARDS).map(|_| watch::Sender::new(())).collect())
     }
 
-    /// Subscribes to notifications from now on.
+    /// Subscribes to future notifications for the account.
     pub(super) fn subscribe(&self, account: AccountId) -> watch::Receiver<()> {
         self.0[bell_of(account)].subscribe()
     }

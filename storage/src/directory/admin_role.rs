@@ -1,4 +1,4 @@
-//! Roles of administrators: what an account may change besides itself.
+//! Roles of administrators: what an account may change apart from its own settings.
 
 use std::collections::BTreeSet;
 
@@ -15,17 +15,18 @@ use crate::{Error, Result, limits};
 /// What an account may administer; by default nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AdminRole {
-    /// Everything.
+    /// Whether the account may administer the whole server.
     pub server: bool,
-    /// The domains that it may administer. Some may have been deleted since; their ids are not reused.
+    /// The domains that the account may administer. The set may include deleted domains, which is harmless
+    /// because ids are not reused.
     pub domains: BTreeSet<DomainId>,
-    /// Whether it may make changes that give it access to the mail of other accounts, such as setting their
-    /// passwords.
+    /// Whether the account may make changes that give it access to the mail of other accounts, such as
+    /// setting their passwords.
     pub mail_access: bool,
 }
 
 impl AdminRole {
-    /// Returns whether this role allows everything that the other one allows.
+    /// Returns whether this role allows everything that `other` allows.
     pub fn covers(&self, other: &Self) -> bool {
         let has_domains = self.server || (!other.server && self.domains.is_superset(&other.domains));
         has_domains && (self.mail_access || !(other.mail_access && other.is_any()))
@@ -42,7 +43,8 @@ pub(super) struct AdminRoleRecord {
     account: u64,
     server: bool,
     domains: Vec<u64>,
-    /// Stored negated, so that records of earlier releases, which lack this field, keep their access to mail.
+    /// Stored negated, so that roles written by earlier releases, which lack this field, keep their access to
+    /// mail.
     #[serde(default)]
     lacks_mail_access: bool,
 }
@@ -68,8 +70,8 @@ impl Directory {
         }
     }
 
-    /// Replaces the role of an account. It applies to the next request on each node. Can fail with `NotFound`
-    /// or `TooLarge`.
+    /// Replaces the role of an account. The new role applies from the next request on, on every node. Can
+    /// fail with `NotFound` or `TooLarge`.
     pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
         if role.domains.len() > limits::ROLE_DOMAINS {
             let text = format!("{} domains, at most {}", role.domains.len(), limits::ROLE_DOMAINS);

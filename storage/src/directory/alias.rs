@@ -27,7 +27,7 @@ impl Directory {
         .await
     }
 
-    /// Replaces the targets of an alias. A personal one becomes an ordinary one.
+    /// Replaces the targets of an alias. A personal alias thereby becomes an ordinary alias.
     pub async fn update_alias(&self, alias: &Alias) -> Result<()> {
         check(alias)?;
         self.change(async |tx| {
@@ -52,7 +52,7 @@ impl Directory {
         .await
     }
 
-    /// Returns the alias with exactly that address, in its domain or an alias domain.
+    /// Returns the alias with exactly this address. The address may also use an alias domain.
     pub async fn alias(&self, address: &Address) -> Result<Option<Alias>> {
         let lookup = self.lookup();
         let record = match lookup.domain_id(address.domain()).await? {

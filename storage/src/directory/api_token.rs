@@ -1,4 +1,4 @@
-//! Tokens with which programs use the admin API in the name of an account.
+//! Tokens with which programs use the admin API on behalf of an account.
 
 use std::collections::BTreeSet;
 
@@ -19,11 +19,11 @@ use crate::{Error, Result, limits};
 pub struct ApiToken {
     /// Hash of the secret.
     pub id: [u8; 16],
-    /// Name that its owner has chosen.
+    /// Name that the token's owner has chosen.
     pub name: String,
     /// When it was created, by the wall clock.
     pub created: Timestamp,
-    /// Until when it is valid, by the wall clock.
+    /// When it expires, by the wall clock.
     pub expires: Timestamp,
     /// Whether the token is limited to requests that change nothing.
     pub is_read_only: bool,
@@ -78,8 +78,8 @@ impl Directory {
         Ok(tokens)
     }
 
-    /// Returns a token, which may have expired. While the directory database is unavailable, it is read from
-    /// the local replica.
+    /// Returns a token, which may have expired. While the directory database is unavailable, the token is
+    /// read from the local replica.
     pub async fn api_token(&self, account: AccountId, id: [u8; 16]) -> Result<Option<ApiToken>> {
         let value = self.uncached_source().value(&keys::api_token(account, id)).await?;
         value.map(|value| ApiToken::decode(&value)).transpose()

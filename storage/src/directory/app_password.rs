@@ -18,17 +18,17 @@ use crate::{Error, Result, limits};
 /// A password of one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password. A restricted password is hashed differently, so that older releases, which would
-    /// ignore the restrictions, do not find it.
+    /// Hash of the password. A restricted password is hashed differently, so that older releases do not find
+    /// it. They would ignore its restrictions.
     pub id: [u8; 16],
-    /// Name that its owner has chosen, such as that of a phone.
+    /// Name that the password's owner has chosen, such as the name of a phone.
     pub name: String,
     /// When it was created, by the wall clock.
     pub created: Timestamp,
-    /// When it was last used, to the hour; `None`: never.
+    /// When it was last used, with a precision of one hour; `None`: never.
     pub last_used: Option<Timestamp>,
-    /// Keys that verify it by SCRAM. `None` if the password was created before SCRAM keys were stored and has
-    /// not been used since.
+    /// Keys that verify the password with SCRAM. `None` if the password was created before SCRAM keys were
+    /// stored and has not been used since.
     pub scram: Option<ScramKeys>,
     /// Where and how long it works.
     pub restrictions: Restrictions,
@@ -37,9 +37,9 @@ pub struct AppPassword {
 /// Where and how long an app password works. The default: everywhere, until it is deleted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Restrictions {
-    /// Names of the only protocols in which it works; empty: all.
+    /// Names of the protocols in which the password works. If the list is empty, it works in all protocols.
     pub protocols: Vec<String>,
-    /// When it stops working, by the wall clock.
+    /// When the password stops working, by the wall clock.
     pub expires: Option<Timestamp>,
 }
 
@@ -71,7 +71,7 @@ pub(super) struct AppPasswordRecord {
     /// would accept keys in `scram` everywhere.
     #[serde(default)]
     restricted_scram: Option<ScramKeys>,
-    /// Whether the account's sessions were ended after the expiry.
+    /// Whether the account's sessions were ended after this password expired.
     #[serde(default)]
     sessions_ended: bool,
 }
@@ -126,7 +126,7 @@ pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
 
 impl Directory {
     /// Stores a new app password. `Invalid` if the name is not allowed; `TooLarge` if the account has too
-    /// many.
+    /// many app passwords.
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
         check_name(&password.name, "an app password")?;
         let value = encode_bounded(&AppPasswordRecord::from(password))?;
@@ -155,8 +155,8 @@ impl Directory {
         Ok(passwords)
     }
 
-    /// Returns the app password with that hash. While the directory database is unavailable, it is read from
-    /// the local replica.
+    /// Returns the app password with the hash `id`. While the directory database is unavailable, it is read
+    /// from the local replica.
     pub async fn app_password(&self, account: AccountId, id: [u8; 16]) -> Result<Option<AppPassword>> {
         let value = self.uncached_source().value(&keys::app_password(account, id)).await?;
         value.map(|value| AppPasswordRecord::decode(&value).map(Into::into)).transpose()
@@ -169,8 +169,8 @@ impl Directory {
         Ok(self.next_app_password(None, lacks_keys).await?.is_none())
     }
 
-    /// Ends the open sessions of each account with an app password that has expired by `now`, once for each password.
-    /// Programs with other passwords log in again.
+    /// Ends the open sessions of each account that has an app password that expired by `now`. This happens
+    /// once per expired password. Programs that use other passwords can log in again.
     pub async fn end_sessions_of_expired_app_passwords(&self, now: Timestamp) -> Result<()> {
         let is_due = |record: &mut AppPasswordRecord| {
             !record.sessions_ended && record.expires.is_some_and(|expires| expires <= now)
@@ -193,7 +193,8 @@ impl Directory {
         Ok(())
     }
 
-    /// Returns the key of the first app password after `after`, of any account, for which `is_wanted` holds.
+    /// Searches the app passwords of all accounts, and returns the first key after `after` for which
+    /// `is_wanted` is true.
     async fn next_app_password(
         &self,
         mut after: Option<Bytes>,
@@ -217,7 +218,7 @@ impl Directory {
     }
 
     /// Records that an app password was used, and stores its SCRAM keys if it has none yet. Does nothing if
-    /// it was deleted meanwhile.
+    /// the password was deleted meanwhile.
     pub async fn app_password_used(
         &self,
         account: AccountId,
@@ -238,8 +239,8 @@ impl Directory {
         write.await
     }
 
-    /// Deletes an app password. All open sessions of the account end, and programs with other passwords log
-    /// in again. `NotFound` if there is no such password.
+    /// Deletes an app password. All open sessions of the account end. Programs that use other passwords can
+    /// log in again. `NotFound` if there is no such password.
     pub async fn delete_app_password(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         self.change(async |tx| {
             let key = keys::app_password(account, id);

@@ -1,5 +1,5 @@
-//! Caches lookups of the directory, with a limit on memory. The change log invalidates entries, so they are
-//! used only if this node has read the log recently.
+//! Caches lookups of the directory, with a limit on memory. The change log invalidates entries, so cached
+//! entries are used only if this node has read the log recently.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub(super) enum CachedValue {
 }
 
 impl CachedValue {
-    /// Estimates the memory of the value in octets.
+    /// Estimates how much memory the value takes, in octets.
     fn weight(&self) -> u32 {
         let addresses = |addresses: usize| 96 * addresses;
         let octets = match self {
@@ -57,7 +57,7 @@ impl CachedValue {
     }
 }
 
-/// Cheap to clone.
+/// The cache of directory lookups. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Cache {
     table: Table<CacheKey, CachedValue>,
@@ -95,7 +95,7 @@ impl Cache {
         }
     }
 
-    /// Records that nothing is known to be current, because the database has not answered yet.
+    /// Records that the database has not answered yet, so that no data counts as current.
     pub(super) fn mark_never_synced(&self) {
         *self.current.write() = None;
         self.cut_off.store(true, Ordering::Relaxed);
@@ -105,7 +105,8 @@ impl Cache {
         self.cut_off.load(Ordering::Relaxed)
     }
 
-    /// Returns how long ago all changes were last known to be applied; [`Duration::MAX`] if they never were.
+    /// Returns the time since this node was last known to have applied all changes; [`Duration::MAX`] if it
+    /// never was.
     pub(super) fn age(&self) -> Duration {
         self.current.read().map_or(Duration::MAX, |at| at.elapsed())
     }

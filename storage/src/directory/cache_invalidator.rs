@@ -1,4 +1,5 @@
-//! Reads the change log, and so drops outdated cache entries within milliseconds of a change on another node.
+//! Follows the change log in order to drop outdated cache entries within milliseconds of a change on another
+//! node.
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -23,8 +24,8 @@ pub(super) struct CacheInvalidator {
 }
 
 impl CacheInvalidator {
-    /// Creates an invalidator that starts after the change `seen`. That must be the latest change at the time
-    /// when the empty `cache` was created.
+    /// Creates an invalidator that starts after the change `seen`. `seen` must be the latest change at the
+    /// time when the empty `cache` was created.
     pub(super) fn new(
         database: Database,
         cache: Cache,
@@ -71,7 +72,7 @@ impl CacheInvalidator {
         }
     }
 
-    /// Applies new entries, and returns a watch for the next change.
+    /// Applies new log entries, and returns a watch for the next change.
     async fn poll(&mut self) -> Result<Watch> {
         let begun = tokio::time::Instant::now();
         let mut tx = self.database.begin();
@@ -95,7 +96,7 @@ impl CacheInvalidator {
         Ok(watch)
     }
 
-    /// Applies new entries, and returns the notifier shards of the changed accounts.
+    /// Applies new log entries, and returns the notifier shards of the changed accounts.
     async fn apply(&self, tx: &mut Transaction) -> Result<Shards> {
         let (mut chord, mut domains) = (Shards::default(), Vec::new());
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
@@ -113,7 +114,8 @@ impl CacheInvalidator {
         }
         drop(entries);
         for domain in domains {
-            // Sessions of a disabled domain must end. The entry does not list its accounts, so notify all.
+            // Sessions of a disabled domain must end. The log entry does not list the domain's accounts, so
+            // notify all accounts.
             if let Some(value) = tx.get_snapshot(&keys::domain(domain)).await?
                 && !DomainRecord::decode(&value)?.is_enabled()
             {

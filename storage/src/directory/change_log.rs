@@ -29,13 +29,13 @@ pub(super) enum CacheKey {
     /// The active mail filter script of an account. Earlier releases cannot decode this variant, so the log
     /// contains [`CacheKey::Account`] instead.
     Script(AccountId),
-    /// The active mail filter scripts of a domain. For the same reason, the log contains [`CacheKey::Domain`]
-    /// instead.
+    /// The active mail filter scripts of a domain. Earlier releases cannot decode this variant, so the log
+    /// contains [`CacheKey::Domain`] instead.
     DomainScripts(DomainId),
 }
 
 impl CacheKey {
-    /// Octets of text in the key.
+    /// Returns the length of the text in the key, in octets.
     pub(super) fn text_octets(&self) -> u32 {
         match self {
             Self::Name(name) => name.as_str().len() as u32,
@@ -84,7 +84,7 @@ pub(super) fn version_of(stamp: [u8; 10]) -> u64 {
     stamp[..8].iter().fold(0, |version, octet| version << 8 | u64::from(*octet))
 }
 
-/// Notifies subscribers of the change, unless this or a later change was already announced.
+/// Notifies subscribers of the change, unless they have already been notified of this change or a later one.
 pub(super) fn announce(version: &watch::Sender<u64>, stamp: [u8; 10]) {
     let new = version_of(stamp);
     version.send_if_modified(|known| {
@@ -113,8 +113,8 @@ pub(super) async fn trim(database: &Database, kept: Duration) -> Result<usize> {
     let Some(last) = last else { return Ok(0) };
     let range: KeyRange = keys::log_until(last);
     tx.clear_range(range);
-    // This read adds a conflict range, because another node may have trimmed further, and the position must
-    // never decrease.
+    // This read adds a conflict range, because another node may have trimmed further, and the stored trim
+    // position must never move backwards.
     if last > stamp(tx.get(&keys::trimmed_through()).await?) {
         tx.set(keys::trimmed_through(), last.to_vec());
     }

@@ -1,4 +1,4 @@
-//! Creates many accounts at once. An error of one account does not affect the others.
+//! Creates many accounts at once. An error for one account does not affect the others.
 
 use std::collections::HashSet;
 
@@ -21,7 +21,7 @@ use crate::{Error, Result, limits};
 pub enum AccountCreation {
     /// The account was created.
     Made(AccountId),
-    /// The address was an account already, which is unchanged.
+    /// An account with this address already existed, and was left unchanged.
     Existed,
 }
 
@@ -32,10 +32,10 @@ struct Draft {
 }
 
 impl Directory {
-    /// Like [`Directory::create_account`], for up to [`limits::ACCOUNTS_BATCH`] accounts (else `TooLarge`).
-    /// One transaction writes all of them, and `init_mailboxes` gets all of them in one call. Returns a
-    /// result for each, in the order given. If the whole call fails, it can be retried: existing accounts are
-    /// skipped.
+    /// Like [`Directory::create_account`], for up to [`limits::ACCOUNTS_BATCH`] accounts (`TooLarge` if there
+    /// are more). One transaction writes all of them, and `init_mailboxes` gets all of them in one call.
+    /// Returns a result for each account, in the order given. If the whole call fails, it can be retried:
+    /// existing accounts are skipped.
     pub async fn create_accounts<F>(
         &self,
         new: Vec<NewAccount>,
@@ -72,7 +72,8 @@ impl Directory {
         Ok(outcomes)
     }
 
-    /// Assigns ids and creates the mailboxes. Retries with other ids if one was used before.
+    /// Assigns ids and creates the mailboxes. Retries with other ids if an id turns out to have been used
+    /// before.
     async fn allocate_and_init<F>(
         &self,
         drafts: &mut [Draft],
@@ -121,8 +122,8 @@ impl Directory {
     }
 }
 
-/// Returns the domain of each free address, or `None` if the address is an account already. Of duplicate
-/// addresses, only the first counts as free.
+/// Returns the domain of each free address, or `None` if the address is an account already. If an address is
+/// listed more than once, only its first occurrence counts as free.
 async fn find_free_addresses(
     tx: &mut Transaction,
     addresses: &[Address],

@@ -1,5 +1,5 @@
-//! Encrypts the private DKIM keys in the records of domains with the cluster key, so that a stolen copy of
-//! the store cannot sign mail. Earlier releases stored them in plaintext; [`Directory::encrypt_dkim_keys`]
+//! Uses the cluster key to encrypt the private DKIM keys in domain records, so that a stolen copy of the
+//! store cannot sign mail. Earlier releases stored the keys in plaintext; [`Directory::encrypt_dkim_keys`]
 //! encrypts such keys.
 
 use bytes::Bytes;
@@ -15,18 +15,18 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{DomainId, Secret, sealed};
 use crate::{Error, Result, limits};
 
-/// Prefix of an encrypted key. A plaintext key cannot be mistaken for one: it is either DER, which starts
-/// with a different octet, or random.
+/// Prefix of an encrypted key. A plaintext key cannot be mistaken for an encrypted one, because it consists
+/// either of DER, which starts with a different octet, or of random octets.
 const MARK: &[u8; 8] = b"sternaD1";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
-/// moved to another one.
+/// moved to another domain.
 fn context(id: DomainId) -> Vec<u8> {
     [&MARK[..], &id.0.to_be_bytes()].concat()
 }
 
 impl Shared {
-    /// Encodes the record of a domain, with encrypted keys if all nodes can read them.
+    /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
     pub(super) fn encode_domain(&self, tx: &Transaction, domain: &Domain) -> Result<Bytes> {
         if domain.relay.is_some() && !tx.may_write(DataFormat::RELAY_DOMAINS) {
             return Err(not_yet());
@@ -66,7 +66,7 @@ impl Shared {
 }
 
 impl Directory {
-    /// Sets the key that encrypts DKIM keys; to be called before the first lookup. Later calls have no effect.
+    /// Sets the key that encrypts DKIM keys. Call this before the first lookup. Later calls have no effect.
     #[must_use]
     pub fn with_cluster_key(self, key: Secret<[u8; 32]>) -> Self {
         let _ = self.shared.cluster_key.set(key);

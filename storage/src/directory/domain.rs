@@ -33,14 +33,14 @@ pub struct NewDomain {
 }
 
 impl NewDomain {
-    /// Returns a domain with a name and nothing else.
+    /// Returns a new domain with this name and defaults for all other properties.
     pub fn named(name: DomainName) -> Self {
         Self { name, catch_all: None, contact: None, quota_octets: None, dkim: Vec::new(), relay: None }
     }
 }
 
 impl Directory {
-    /// Creates a domain. The first one becomes the default domain for login names without `@`. `Exists` if
+    /// Creates a domain. The first domain becomes the default domain for login names without `@`. `Exists` if
     /// the name is a domain or alias domain already.
     pub async fn create_domain(&self, new: NewDomain) -> Result<Arc<Domain>> {
         let domain = Domain {
@@ -79,7 +79,7 @@ impl Directory {
         Ok(Arc::new(domain))
     }
 
-    /// Changes a domain. Id, name and creation time stay, even if `update` changes them.
+    /// Changes a domain. Id, name and creation time keep their values, even if `update` changes them.
     pub async fn update_domain(
         &self,
         name: &DomainName,
@@ -102,8 +102,8 @@ impl Directory {
     }
 
     /// Deletes a domain with its aliases and alias domains. `Invalid` while it has accounts, so that no mail
-    /// is deleted by mistake. [`Directory::deleted_domains`] returns its id until everything encrypted with
-    /// its key is gone.
+    /// is deleted by mistake. [`Directory::deleted_domains`] returns its id until all data encrypted with the
+    /// domain's key has been removed.
     pub async fn delete_domain(&self, name: &DomainName) -> Result<()> {
         let deleted = Mutex::new(None);
         self.change(async |tx| {
@@ -148,7 +148,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Checks this handle's precondition against the domain. Call it before a change that takes several
+    /// Checks this handle's precondition against the domain. Call this before a change that takes several
     /// transactions.
     pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
         self.check_precondition_in(&mut self.shared.database.begin(), name).await
@@ -224,7 +224,7 @@ impl Directory {
         .await
     }
 
-    /// Lists deleted domains with the time of their deletion. Their keys may still be needed.
+    /// Lists deleted domains with the time of their deletion. Their encryption keys may still be needed.
     pub async fn deleted_domains(&self) -> Result<Vec<(DomainId, Timestamp)>> {
         let mut tx = self.shared.database.begin();
         let limit = Some(limits::DIRECTORY_PAGE_ITEMS);
@@ -238,7 +238,7 @@ impl Directory {
         entries.iter().map(read).collect()
     }
 
-    /// Removes the record of a deleted domain. To be called once all its data is removed.
+    /// Removes the record of a deleted domain. Call this once all of the domain's data has been removed.
     pub async fn forget_deleted_domain(&self, id: DomainId) -> Result<()> {
         self.clear_addresses(id).await?;
         self.shared

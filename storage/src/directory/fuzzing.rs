@@ -1,5 +1,5 @@
-//! Fuzz checks for the stored forms of the directory. The order of `CHECKS` is part of the fuzz corpus: only
-//! append.
+//! Fuzz checks for the stored forms of the directory. The fuzz corpus depends on the order of `CHECKS`, so
+//! only append.
 
 use bytes::Bytes;
 

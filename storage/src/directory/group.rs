@@ -20,7 +20,7 @@ use crate::{Error, Result, limits};
 /// An address with members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddressGroup {
-    /// Never reused.
+    /// Id of the group. Ids are never reused.
     pub id: u64,
     /// The domain of its address.
     pub domain: DomainId,
@@ -30,14 +30,14 @@ pub struct AddressGroup {
     pub name: String,
     /// Whether it is a mailing list.
     pub is_list: bool,
-    /// Its owners; at least one. They may change the group, and they receive the reports on mail that did not
-    /// reach members.
+    /// Its owners; at least one. They may change the group, and they receive the delivery reports for mail
+    /// that did not reach a member.
     pub owners: Vec<Address>,
-    /// Permitted authors. Its owners may always write to it.
+    /// Which senders may write to the group. Its owners always may.
     pub senders: GroupSenders,
-    /// Further permitted authors.
+    /// Individual addresses that may write to the group in addition to `senders`.
     pub named_senders: Vec<Address>,
-    /// Accounts that may use its address as sender.
+    /// Accounts that may use the group's address as their sender address.
     pub send_as: SendAs,
     /// When it was created.
     pub created: Timestamp,
@@ -45,32 +45,33 @@ pub struct AddressGroup {
     pub members: u32,
 }
 
-/// Permitted authors of a group. This enum is stored: only append variants, and introduce a new data format
-/// for them.
+/// Which senders may write to a group. This enum is stored, so only append variants, and introduce a new data
+/// format for each addition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupSenders {
     /// Every address.
     #[default]
     Anyone,
-    /// The addresses of its domain.
+    /// Addresses in the group's domain.
     Domain,
-    /// Its members.
+    /// The group's members.
     Members,
-    /// Only its owners and the named senders.
+    /// Only the group's owners and its `named_senders`.
     Named,
 }
 
-/// Accounts that may use a group's address as sender. Stored under the same rules as [`GroupSenders`].
+/// Accounts that may use a group's address as sender. This enum is stored, so the rules for changing
+/// [`GroupSenders`] apply to it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SendAs {
     /// No account.
     #[default]
     None,
-    /// Its owners.
+    /// The group's owners.
     Owners,
-    /// Its owners and members.
+    /// The group's owners and members.
     Members,
 }
 
@@ -150,29 +151,29 @@ impl AddressGroup {
     /// Suffix of the local part that addresses a group's owners: `dev-owner@` for `dev@` (RFC 2142 §6).
     pub const OWNERS: &str = "-owner";
 
-    /// Returns the address that leads to its owners; `None` if that would be too long.
+    /// Returns the address that reaches the group's owners; `None` if that address would be too long.
     pub fn owners_address(&self) -> Option<Address> {
         let local_part = format!("{}{}", self.address.local_part(), Self::OWNERS);
         Address::new(&local_part, self.address.domain().clone()).ok()
     }
 
-    /// Returns whether the address is one of its owners.
+    /// Returns whether the address is one of the group's owners.
     pub fn is_owner(&self, address: &Address) -> bool {
         contains(&self.owners, address)
     }
 
-    /// Returns whether the address is one of the further permitted authors.
+    /// Returns whether the address is in `named_senders`.
     pub fn is_named_sender(&self, address: &Address) -> bool {
         contains(&self.named_senders, address)
     }
 
-    /// Returns whether it accepts mail only from some senders.
+    /// Returns whether the group accepts mail only from some senders.
     pub fn is_restricted(&self) -> bool {
         self.senders != GroupSenders::Anyone
     }
 }
 
-/// Returns whether the list has the address, ignoring case.
+/// Returns whether `list` contains the address, ignoring case.
 pub(super) fn contains(list: &[Address], address: &Address) -> bool {
     let key = address.lookup_key();
     list.iter().any(|one| one.lookup_key() == key)
@@ -218,7 +219,8 @@ impl Directory {
         Ok(group)
     }
 
-    /// Changes a group. Its ids, address, kind, members and creation time stay, even if `update` changes them.
+    /// Changes a group. Its ids, address, kind, members and creation time keep their values, even if `update`
+    /// changes them.
     pub async fn update_group(
         &self,
         address: &Address,
@@ -251,12 +253,13 @@ impl Directory {
     }
 
     /// Deletes a group with its members. This takes several transactions, and the precondition is checked
-    /// only before the first.
+    /// only before the first transaction.
     pub async fn delete_group(&self, address: &Address) -> Result<()> {
         let group = self.existing_group(address).await?;
         self.precondition.check("the group", &group)?;
         let (domain, id) = (group.domain, group.id);
-        // Members first: if this fails half-way, the group is still there to be deleted again.
+        // Delete the members first. If that fails halfway, the group still exists and the deletion can be
+        // repeated.
         for range in [keys::group_members(domain, id, None), keys::group_tokens(domain, id)] {
             self.shared.database.clear_range_in_batches(range).await?;
         }
@@ -273,7 +276,7 @@ impl Directory {
         .await
     }
 
-    /// Returns the group with exactly that address, in its domain or an alias domain.
+    /// Returns the group with exactly this address. The address may also use an alias domain.
     pub async fn group(&self, address: &Address) -> Result<Option<AddressGroup>> {
         let lookup = self.lookup();
         let Some(domain) = lookup.domain_id(address.domain()).await? else {
@@ -307,7 +310,7 @@ impl Directory {
         Ok(Page { items: groups, next })
     }
 
-    /// `NotFound` if there is no such group.
+    /// Returns the group with this address. `NotFound` if there is none.
     pub(super) async fn existing_group(&self, address: &Address) -> Result<AddressGroup> {
         self.group(address).await?.ok_or_else(|| missing(address))
     }

@@ -1,4 +1,4 @@
-//! The members of groups, and tokens that identify them in the mail of mailing lists.
+//! The members of groups, and the tokens that identify members in mail from mailing lists.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -18,11 +18,11 @@ pub struct GroupMember {
     pub address: Address,
     /// When it was added.
     pub added: Timestamp,
-    /// Number of days on which mail to it has failed permanently.
+    /// Number of days on which mail to the member has failed permanently.
     pub bounces: u32,
     /// When a bounce was last counted, by the store clock.
     pub last_bounce: Option<Timestamp>,
-    /// Whether delivery to it is suspended because of too many bounces.
+    /// Whether delivery to the member is suspended because of too many bounces.
     pub is_suspended: bool,
 }
 
@@ -53,7 +53,7 @@ impl From<GroupMemberRecord> for GroupMember {
     }
 }
 
-/// Position in a list of members: the lookup key of the last one that was read.
+/// Position in a list of members: the lookup key of the last member that was read.
 pub type MemberCursor = String;
 
 /// Identifies a member in links and return paths of a mailing list: 16 letters and digits in lower case. It
@@ -81,12 +81,13 @@ impl MemberToken {
         is_valid.then_some(Self(token))
     }
 
-    /// Returns its text.
+    /// Returns the token as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Returns the reverse-path of mail to the member: `dev-owner+TOKEN@`, which leads to the owners of the list.
+    /// Returns the reverse-path of mail to the member: `dev-owner+TOKEN@`. Mail to that address reaches the
+    /// owners of the list.
     pub fn return_path(&self, list: &AddressGroup) -> Option<Address> {
         let local_part = format!("{}{}+{}", list.address.local_part(), AddressGroup::OWNERS, self.0);
         Address::new(&local_part, list.address.domain().clone()).ok()
@@ -104,8 +105,8 @@ impl MemberToken {
 
 impl Directory {
     /// Adds members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Existing members are unchanged, except
-    /// that suspended ones get mail again. Returns the number of new members. `NotFound` if there is no such
-    /// group; `TooLarge` if a limit is exceeded.
+    /// that a suspension is lifted. Returns the number of new members. `NotFound` if there is no such group;
+    /// `TooLarge` if a limit is exceeded.
     pub async fn add_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
         check_batch(members)?;
         let group = self.existing_group(group).await?;
@@ -180,7 +181,7 @@ impl Directory {
     }
 
     /// Changes a member's address, even if the group is full. If the new address is already a member, only
-    /// removes the old one.
+    /// removes the old address.
     pub(super) async fn replace_group_member(
         &self,
         group: &AddressGroup,
@@ -231,7 +232,7 @@ impl Directory {
         Ok(self.uncached_source().value(&key).await?.is_some())
     }
 
-    /// Returns the member that a token identifies; `None` if it has left the group.
+    /// Returns the member that a token identifies; `None` if that member has left the group.
     pub async fn group_member_by_token(
         &self,
         group: &AddressGroup,

@@ -53,7 +53,7 @@ fn reader(key: &[u8], kind: u8) -> Result<KeyReader<'_>> {
     }
 }
 
-/// Returns the keys that start with `prefix`. If `after` is given, the range starts after it.
+/// Returns the keys that start with `prefix`. If `after` is given, the range starts after that key.
 fn rest_of(prefix: Bytes, after: Option<Bytes>) -> KeyRange {
     let whole = KeyRange::prefix(&prefix);
     match after {
@@ -77,7 +77,7 @@ pub(super) fn name(name: &DomainName) -> Bytes {
     writer(NAME).text(name.as_str()).finish()
 }
 
-/// The names after the given one.
+/// The domain names that sort after `after`.
 pub(super) fn names(after: Option<&DomainName>) -> KeyRange {
     rest_of(writer(NAME).finish(), after.map(name))
 }
@@ -110,7 +110,7 @@ pub(super) fn account(id: AccountId) -> Bytes {
     writer(ACCOUNT).u64(id.0).finish()
 }
 
-/// The accounts after the given one.
+/// The accounts with ids after `after`.
 pub(super) fn accounts(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(ACCOUNT).finish(), after.map(account))
 }
@@ -121,7 +121,7 @@ pub(super) fn folded(local_part: &str) -> String {
     local_part.to_lowercase()
 }
 
-/// Returns the same text for all spellings of an address.
+/// Returns the canonical form of an address, which is the same for all its spellings.
 pub(super) fn canonical_address(address: &Address) -> String {
     format!("{}@{}", folded(address.local_part()), address.domain())
 }
@@ -131,7 +131,7 @@ pub(super) fn address(domain: DomainId, local_part: &str) -> Bytes {
     writer(ADDRESS).u64(domain.0).text(local_part).finish()
 }
 
-/// The local parts of a domain after the given case-folded one.
+/// The local parts of a domain that sort after the case-folded local part `after`.
 pub(super) fn addresses(domain: DomainId, after: Option<&str>) -> KeyRange {
     rest_of(writer(ADDRESS).u64(domain.0).finish(), after.map(|local_part| address(domain, local_part)))
 }
@@ -212,17 +212,17 @@ pub(super) fn admin_role(account: AccountId) -> Bytes {
     writer(ADMIN_ROLE).u64(account.0).finish()
 }
 
-/// The roles of the accounts after the given one.
+/// The roles of the accounts with ids after `after`.
 pub(super) fn admin_roles(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(ADMIN_ROLE).finish(), after.map(admin_role))
 }
 
-/// A login in a browser.
+/// A browser session.
 pub(super) fn web_session(account: AccountId, id: [u8; 16]) -> Bytes {
     writer(WEB_SESSION).u64(account.0).fixed(&id).finish()
 }
 
-/// The logins of an account in browsers.
+/// The browser sessions of an account.
 pub(super) fn web_sessions(account: AccountId) -> KeyRange {
     rest_of(writer(WEB_SESSION).u64(account.0).finish(), None)
 }
@@ -247,12 +247,12 @@ pub(super) fn api_token(account: AccountId, id: [u8; 16]) -> Bytes {
     writer(API_TOKEN).u64(account.0).fixed(&id).finish()
 }
 
-/// Keys of all such tokens of an account.
+/// Keys of all API tokens of an account.
 pub(super) fn api_tokens(account: AccountId) -> KeyRange {
     rest_of(writer(API_TOKEN).u64(account.0).finish(), None)
 }
 
-/// The app passwords of all accounts after the given key.
+/// The app passwords of all accounts, starting after the key `after`.
 pub(super) fn all_app_passwords(after: Option<Bytes>) -> KeyRange {
     rest_of(writer(APP_PASSWORD).finish(), after)
 }
@@ -273,7 +273,7 @@ pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
     writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
 }
 
-/// All such addresses of an account.
+/// All former addresses of an account.
 pub(super) fn former_addresses(account: AccountId) -> KeyRange {
     rest_of(writer(FORMER_ADDRESS).u64(account.0).finish(), None)
 }
@@ -283,28 +283,28 @@ pub(super) fn personal_alias(domain: DomainId, address: &Address) -> Bytes {
     writer(PERSONAL_ALIAS).u64(domain.0).text(&folded(address.local_part())).finish()
 }
 
-/// All such keys of a domain.
+/// The records of all personal aliases of a domain.
 pub(super) fn personal_aliases(domain: DomainId) -> KeyRange {
     rest_of(writer(PERSONAL_ALIAS).u64(domain.0).finish(), None)
 }
 
-/// Lists a personal alias by its owner.
+/// Entry in the index of personal aliases by owner.
 pub(super) fn owned_alias(owner: AccountId, address: &Address) -> Bytes {
     writer(OWNED_ALIAS).u64(owner.0).text(&folded(address.local_part())).finish()
 }
 
-/// All such keys of an account.
+/// The index entries for all personal aliases of an account.
 pub(super) fn owned_aliases(owner: AccountId) -> KeyRange {
     rest_of(writer(OWNED_ALIAS).u64(owner.0).finish(), None)
 }
 
-/// Lists a personal alias by its expiry.
+/// Entry in the index of personal aliases by expiry time.
 pub(super) fn alias_expiry(due: Timestamp, domain: DomainId, address: &Address) -> Bytes {
     let due = due.as_millis().max(0) as u64;
     writer(ALIAS_EXPIRY).u64(due).u64(domain.0).text(&folded(address.local_part())).finish()
 }
 
-/// All such keys up to and including this time.
+/// The index entries for the personal aliases that expire at or before `now`.
 pub(super) fn aliases_expired_at(now: Timestamp) -> KeyRange {
     KeyRange::new(
         writer(ALIAS_EXPIRY).finish(),
@@ -317,18 +317,18 @@ pub(super) fn group(domain: DomainId, id: u64) -> Bytes {
     writer(GROUP).u64(domain.0).u64(id).finish()
 }
 
-/// The member of a group with this lookup key.
+/// The record of a group member, by the member's lookup key.
 pub(super) fn group_member(domain: DomainId, group: u64, member: &str) -> Bytes {
     writer(GROUP_MEMBER).u64(domain.0).u64(group).text(member).finish()
 }
 
-/// The members of a group after the given one.
+/// The members of a group that sort after `after`.
 pub(super) fn group_members(domain: DomainId, group: u64, after: Option<&str>) -> KeyRange {
     let all = writer(GROUP_MEMBER).u64(domain.0).u64(group).finish();
     rest_of(all, after.map(|member| group_member(domain, group, member)))
 }
 
-/// The lookup key of the member with this token.
+/// Maps a member's token to the member's lookup key.
 pub(super) fn group_token(domain: DomainId, group: u64, token: &str) -> Bytes {
     writer(GROUP_TOKEN).u64(domain.0).u64(group).text(token).finish()
 }
@@ -349,7 +349,7 @@ pub(super) fn deleted_account(id: AccountId) -> Bytes {
     writer(DELETED_ACCOUNT).u64(id.0).finish()
 }
 
-/// Deleted accounts after the given one.
+/// The deleted accounts with ids after `after`.
 pub(super) fn deleted_accounts(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(DELETED_ACCOUNT).finish(), after.map(deleted_account))
 }
@@ -384,7 +384,7 @@ pub(super) fn log_entry(versionstamp: [u8; 10]) -> (Bytes, usize) {
     (writer(LOG).fixed(&versionstamp).finish(), 2)
 }
 
-/// The change log entries after the given one.
+/// The change log entries after the versionstamp `after`.
 pub(super) fn log(after: [u8; 10]) -> KeyRange {
     rest_of(writer(LOG).finish(), Some(log_entry(after).0))
 }
@@ -394,7 +394,7 @@ pub(super) fn read_log_entry(key: &[u8]) -> Result<[u8; 10]> {
     reader(key, LOG)?.fixed()
 }
 
-/// The change log entries up to and including the given one.
+/// The change log entries up to and including the versionstamp `last`.
 pub(super) fn log_until(last: [u8; 10]) -> KeyRange {
     KeyRange::new(writer(LOG).finish(), KeyRange::key(&log_entry(last).0).end)
 }
@@ -404,13 +404,13 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The change log and its positions. Migration skips them: they are in the order of one database's
-/// versionstamps, and only running processes need them.
+/// The change log, and the keys that record its start and its latest entry. Migration skips these keys,
+/// because versionstamps are meaningful only within one database, and only running processes need the log.
 pub(crate) fn all_of_log() -> impl Iterator<Item = KeyRange> {
     [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
 }
 
-/// The versionstamp of the latest change, which every node watches.
+/// The versionstamp of the latest change. Every node watches this key.
 pub(super) fn latest() -> Bytes {
     writer(LATEST).finish()
 }

@@ -1,5 +1,6 @@
-//! Looks up single records: in the cache, then in the database, or in the local replica while the database is
-//! unavailable. The replica may be out of date, so each query states how stale an answer it accepts.
+//! Looks up single records, first in the cache and then in the database. While the database is unavailable,
+//! the local replica is read instead. The replica may be out of date, so each query states how stale an
+//! answer it accepts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,11 +23,12 @@ pub(super) struct Lookup<'d> {
     used_replica: AtomicBool,
 }
 
-/// While the directory database is unavailable, these methods return what they find in the local replica.
-/// Those that return an `Option` fail with `Unavailable` if they find nothing, because the replica may be out
-/// of date.
+/// While the directory database is unavailable, these methods return what they find in the local replica. The
+/// methods that return an `Option` fail with `Unavailable` if they find nothing, because the replica may be
+/// out of date.
 impl Directory {
-    /// Returns the domain with that name or alias domain, enabled or not.
+    /// Returns the domain that has this name, either as its own name or as an alias domain. The domain may be
+    /// disabled.
     pub async fn domain(&self, name: &DomainName) -> Result<Option<Arc<Domain>>> {
         let lookup = self.lookup();
         lookup.reject_stale_absence(lookup.domain(name).await?)
@@ -57,16 +59,16 @@ impl Directory {
         Ok(MaybeStale { found, is_current: lookup.is_current() })
     }
 
-    /// Returns the account with exactly that address, in its domain or an alias domain. Ignores aliases and
-    /// catch-all.
+    /// Returns the account with exactly this address. The address may also use an alias domain. Ignores
+    /// aliases and catch-all.
     pub async fn account_by_address(&self, address: &Address) -> Result<Option<Arc<Account>>> {
         let lookup = self.lookup();
         lookup.reject_stale_absence(lookup.account_by_address(address).await?)
     }
 
-    /// Returns the account for a login name: an address, or a local part in the default domain. Includes
-    /// disabled accounts, but not those of disabled domains. `Unavailable` if the database has been
-    /// unavailable for longer than `DirectoryConfig::stale_login_limit`.
+    /// Returns the account for a login name: an address, or a local part in the default domain. A disabled
+    /// account is returned, but an account of a disabled domain is not. `Unavailable` if the database has
+    /// been unavailable for longer than `DirectoryConfig::stale_login_limit`.
     pub async fn account_by_login(&self, login: &str) -> Result<Option<Arc<Account>>> {
         let lookup = self.lookup();
         let found = lookup.account_by_login(login).await?;
@@ -74,7 +76,8 @@ impl Directory {
         lookup.reject_stale_absence(found)
     }
 
-    /// Returns the same text for all spellings of a login name, whether or not the account exists.
+    /// Returns the canonical form of a login name, which is the same for all its spellings. The account need
+    /// not exist.
     pub async fn canonical_login(&self, login: &str) -> Result<String> {
         let lookup = self.lookup();
         let Some(address) = lookup.address_of_login(login).await? else { return Ok(login.to_lowercase()) };
@@ -85,7 +88,7 @@ impl Directory {
         Ok(format!("{}@{domain}", keys::folded(address.local_part())))
     }
 
-    /// Returns the settings of the whole system; possibly old ones while the database is unavailable.
+    /// Returns the settings of the whole system. They may be stale while the database is unavailable.
     pub async fn settings(&self) -> Result<Arc<Settings>> {
         self.lookup().settings().await
     }
@@ -103,8 +106,8 @@ impl Directory {
     }
 }
 
-/// These methods return what they find, even in the local replica. The caller checks whether that is current
-/// enough.
+/// These methods return what they find, even in the local replica. The caller checks whether the result is
+/// current enough.
 impl Lookup<'_> {
     /// Whether every result so far is current.
     pub(super) fn is_current(&self) -> bool {
@@ -141,8 +144,8 @@ impl Lookup<'_> {
         if let Some(found) = shared.cache.get_fresh(&key) {
             return Ok(found);
         }
-        // Not cached: the replica may lack changes that the cache invalidator has already processed, so
-        // nothing would ever drop the entry.
+        // A result from the replica is not cached. The replica may lack changes that the cache invalidator
+        // has already processed, so nothing would ever drop the stale entry.
         self.used_replica.store(true, Ordering::Relaxed);
         read(ReadSource::Replica(copy)).await
     }
@@ -225,7 +228,7 @@ impl Lookup<'_> {
         }
     }
 
-    /// Returns the id of the domain with that name or alias domain.
+    /// Returns the id of the domain that has this name, either as its own name or as an alias domain.
     pub(super) async fn domain_id(&self, name: &DomainName) -> Result<Option<DomainId>> {
         let read = async |source: ReadSource| {
             let Some(value) = source.value(&keys::name(name)).await? else { return Ok(CachedValue::Nothing) };

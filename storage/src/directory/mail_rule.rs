@@ -30,11 +30,11 @@ pub struct MailRule {
 /// What happens to mail that matches a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RuleAction {
-    /// It is not junk, whatever its score.
+    /// The mail is not junk, whatever its score.
     Accept,
-    /// It is junk.
+    /// The mail is junk.
     Junk,
-    /// It is refused.
+    /// The mail is refused.
     Refuse,
 }
 
@@ -43,13 +43,14 @@ pub enum RuleAction {
 pub enum RuleTest {
     /// Mail from one of these senders.
     Sender(Vec<SenderPattern>),
-    /// Mail with a part of one of these types, in lower case: `.exe`, `application/zip` or `video/*`.
+    /// Mail with a MIME part that matches one of these file extensions or media types. They are in lower
+    /// case, such as `.exe`, `application/zip` or `video/*`.
     Attachment(Vec<String>),
     /// Mail with a header field that contains a text.
     Header {
         /// Name of the field.
         name: String,
-        /// The text; if it is empty, every such field matches.
+        /// The text to look for. If it is empty, every field with this name matches.
         text: String,
     },
 }
@@ -120,7 +121,7 @@ fn parse(text: &str) -> Result<MailRule, String> {
 
 fn sender(word: &str) -> Result<SenderPattern, String> {
     let pattern = match word.contains('@') {
-        // Wildcards and commas are refused: they would be taken literally and match nothing.
+        // Wildcards and commas are refused, because they would be taken literally and match nothing.
         _ if word.contains(['*', ',']) => None,
         true => word.parse().ok().map(SenderPattern::Address),
         false => word.parse().ok().map(SenderPattern::Domain),

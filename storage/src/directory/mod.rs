@@ -4,10 +4,10 @@
 //! - public types, stored records, their keys and their revisions
 //! - the change log, the cache that it invalidates, and notifications of changed accounts
 //! - lookups of single records, in the database or the local replica
-//! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients at other
-//!   servers
+//! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
+//!   in relay domains
 //! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
-//! - roles of administrators, logins in browsers, second factors, and app passwords
+//! - roles of administrators, browser sessions, second factors, and app passwords
 //! - resolution of addresses
 
 mod account;

@@ -7,53 +7,57 @@ use crate::types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
 /// A domain for which this system stores mail.
 #[derive(Debug, Clone)]
 pub struct Domain {
-    /// Never reused. The bodies of the domain's mail are encrypted with its key.
+    /// Id of the domain. Ids are never reused. The bodies of the domain's mail are encrypted with the
+    /// domain's key.
     pub id: DomainId,
     /// Its name, which never changes. Additional names are [`AliasDomain`]s.
     pub name: DomainName,
     /// A disabled domain accepts no mail (its addresses are unknown) and no logins.
     pub enabled: bool,
-    /// Receives mail to addresses of this domain that do not exist; `None`: such mail is rejected.
+    /// Address that receives the mail for unknown addresses in this domain. With `None`, such mail is
+    /// rejected.
     pub catch_all: Option<Address>,
-    /// Receives mail to `postmaster@` and `abuse@` if there is no such account or alias.
+    /// Address that receives mail to `postmaster@` and `abuse@` if there is no such account or alias.
     pub contact: Option<Address>,
-    /// Maximum octets of all its accounts together; `None` is unlimited.
+    /// Quota for the mail of all its accounts together, in octets; `None` is unlimited.
     pub quota_octets: Option<u64>,
     /// Keys that sign its outgoing mail (RFC 6376), newest last.
     pub dkim: Vec<DkimKey>,
     /// When it was created.
     pub created: Timestamp,
-    /// How it judges incoming mail.
+    /// How incoming mail for the domain is judged.
     pub policy: DomainPolicy,
-    /// Whether other servers must send it mail by TLS (MTA-STS); `None`: it publishes no policy.
+    /// Whether other servers must use TLS to send mail to the domain (MTA-STS). With `None`, no policy is
+    /// published.
     pub mta_sts: Option<StsMode>,
-    /// The server that has the domain's mailboxes; `None`: this system has them.
+    /// The other server that hosts the domain's mailboxes. With `None`, this system hosts them.
     pub relay: Option<DomainRelay>,
     /// Whether all its accounts must have a second factor.
     pub needs_second_factor: bool,
     /// Days after which messages in Junk and Trash are deleted; `None`: never.
     pub trash_days: Option<u32>,
-    /// Gets a copy of all mail from and to its accounts, for an archive.
+    /// Archive address that gets a copy of all mail from and to the domain's accounts.
     pub journal: Option<Address>,
     /// Rules for incoming mail. The first one that matches decides.
     pub rules: Vec<MailRule>,
-    /// Personal aliases that each of its accounts may have.
+    /// Maximum number of personal aliases for each account of the domain.
     pub personal_aliases: u32,
 }
 
-/// Where a domain's mailboxes are. This system passes on the mail for all recipients that are not accounts or aliases
-/// here.
+/// The other server that hosts a domain's mailboxes. This system relays to it the mail for all recipients
+/// that are not accounts or aliases here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DomainRelay {
-    /// Name or IP address of the server. MX records of the name are not used.
+    /// Name or IP address of the server. No MX lookup is done for the name.
     pub host: String,
-    /// Its port.
+    /// Port of the server.
     pub port: u16,
-    /// Whether every address is a recipient, not only the listed ones.
+    /// Whether mail is accepted for every address in the domain, not only for the listed relay recipients.
     pub any_recipient: bool,
 }
 
-/// What a domain's published TLS policy requires. Stored under the same rules as [`FailureAction`].
+/// What a domain's published TLS policy requires. This enum is stored, so the rules for changing
+/// [`FailureAction`] apply to it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum StsMode {
@@ -66,30 +70,31 @@ pub enum StsMode {
 /// How a domain judges incoming mail. For a field that is `None`, the server's setting applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DomainPolicy {
-    /// For mail that fails DMARC, if the author's domain asks to quarantine or reject it.
+    /// Action for mail that fails DMARC, if the author's domain asks to quarantine or reject it.
     pub dmarc_fail: Option<FailureAction>,
-    /// For mail that claims to be from a domain of this system but is not authenticated.
+    /// Action for mail that claims to be from a domain of this system but is not authenticated.
     pub own_domain_unauthenticated: Option<FailureAction>,
-    /// Score from which mail is junk, in tenths.
+    /// Mail is junk at or above this score, which is given in tenths of a point.
     pub junk_score_tenths: Option<u32>,
-    /// For mail from clients that are on a block list.
+    /// Action for mail from clients that are on a block list.
     pub listed_clients: Option<ListedAction>,
 }
 
-/// What happens to mail that fails a check. This enum is stored: only append variants, and store them in a
-/// new field, so that older releases can still read the record.
+/// What happens to mail that fails a check. This enum is stored, so only append variants. Store new variants
+/// in a new field, so that older releases can still read the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FailureAction {
-    /// It is delivered, unless other checks fail too.
+    /// The mail is delivered, unless other checks fail too.
     Accept,
-    /// It is delivered to Junk.
+    /// The mail is delivered to Junk.
     Junk,
-    /// It is refused if a second check also fails, and otherwise delivered to Junk.
+    /// The mail is refused if a second check also fails, and otherwise delivered to Junk.
     Refuse,
 }
 
-/// What happens if the client's address is on a block list. Stored under the same rules as [`FailureAction`].
+/// What happens if the client's address is on a block list. This enum is stored, so the rules for changing
+/// [`FailureAction`] apply to it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ListedAction {
@@ -110,7 +115,7 @@ pub struct DkimKey {
     pub algorithm: DkimAlgorithm,
     /// The private key, PKCS #8 DER. The directory stores it without parsing it.
     pub private_key: Secret<Vec<u8>>,
-    /// The public key in the form of the `p=` tag before base64 (RFC 6376 §3.6.1, RFC 8463 §4).
+    /// The public key as it appears in the `p=` tag, but not base64-encoded (RFC 6376 §3.6.1, RFC 8463 §4).
     pub public_key: Vec<u8>,
     /// When it was created.
     pub created: Timestamp,
@@ -135,17 +140,17 @@ impl DkimAlgorithm {
     }
 }
 
-/// The Raft group that stores an account's mail. There is only one so far. Accounts record it, so that more
-/// can be added without converting stored data.
+/// The Raft group that stores an account's mail. There is only one such group so far. Each account records
+/// its group, so that more groups can be added without converting stored data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct MailGroup(pub u32);
 
-/// A second password of an account, for a tool that copies its mail.
+/// A second password of an account, for a tool that copies the account's mail.
 #[derive(Debug, Clone)]
 pub struct TemporaryPassword {
     /// Hash in PHC string format.
     pub hash: Secret<String>,
-    /// Until when it is valid, by the wall clock.
+    /// When the password expires, by the wall clock.
     pub expires: Timestamp,
 }
 
@@ -161,8 +166,8 @@ pub struct ScramVerifier {
 /// The [`ScramVerifier`] of one password, encrypted with the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ScramKeys {
-    /// Short hash of the password's stored hash. It ties the keys to that password, so they become invalid
-    /// however the password is replaced.
+    /// Short hash of the password's stored hash. It ties the keys to that password, so the keys become
+    /// invalid when the password is replaced, no matter by which means.
     pub(super) password: [u8; 16],
     pub(super) sealed: Vec<u8>,
 }
@@ -170,7 +175,7 @@ pub struct ScramKeys {
 /// An account with mailboxes.
 #[derive(Debug, Clone)]
 pub struct Account {
-    /// Never reused, even after the account is deleted.
+    /// Id of the account. It is never reused, even after the account is deleted.
     pub id: AccountId,
     /// The domain of its address.
     pub domain: DomainId,
@@ -180,7 +185,7 @@ pub struct Account {
     pub name: String,
     /// Password hash in PHC string format; `None`: no login by password.
     pub password_hash: Option<Secret<String>>,
-    /// Maximum octets of its mail; `None`: only the domain's quota applies.
+    /// Quota for its mail, in octets; `None`: only the domain's quota applies.
     pub quota_octets: Option<u64>,
     /// A disabled account accepts no logins. It still receives mail, so that a suspension loses none.
     pub enabled: bool,
@@ -188,20 +193,22 @@ pub struct Account {
     pub forward: Vec<Address>,
     /// Whether forwarded mail is also delivered to the account.
     pub keep_copy: bool,
-    /// The group that stores its mail.
+    /// The Raft group that stores its mail.
     pub mail_group: MailGroup,
     /// When it was created.
     pub created: Timestamp,
     /// A second password, which an administrator has created.
     pub temporary_password: Option<TemporaryPassword>,
-    /// Maximum number of external recipients within a day; `None`: the configured limit applies.
+    /// Maximum number of external recipients that the account may send to per day; `None`: the configured
+    /// limit applies.
     pub recipients_per_day: Option<u32>,
     /// Incremented to end all open sessions without changing the password.
     pub session_epoch: u32,
     /// Whether it is a shared mailbox, which belongs to a team and grants rights to the team's members. It
     /// has no password.
     pub shared: bool,
-    /// Whether logins in browsers also need a code. Mail programs then need an app password.
+    /// Whether browser logins need a code in addition to the password. Mail programs then need an app
+    /// password.
     pub second_factor: bool,
     /// Keys that verify its passwords by SCRAM. A password that was set as a hash has no keys until it is
     /// first used.
@@ -209,7 +216,8 @@ pub struct Account {
 }
 
 impl Account {
-    /// Returns whether a correct password opens a session. Members of a shared mailbox use their own logins.
+    /// Returns whether the account can log in with a correct password. A shared mailbox cannot, because its
+    /// members use their own logins.
     pub fn may_log_in(&self) -> bool {
         self.enabled && !self.shared
     }
@@ -224,22 +232,23 @@ pub struct Alias {
     pub targets: Vec<Address>,
 }
 
-/// An additional name of a domain: `x@name` is the same address as `x@` the domain.
+/// An additional name of a domain. An address with this name is equivalent to the same local part in the
+/// target domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AliasDomain {
     /// The additional name.
     pub name: DomainName,
-    /// The domain that it belongs to.
+    /// The domain for which the name is an alias.
     pub target: DomainId,
 }
 
-/// A deleted account that still has mail to be removed. The record stays until then, so that the removal
-/// continues after a crash.
+/// A deleted account that still has mail to be removed. The record is kept until all that mail is gone, so
+/// that the removal continues after a crash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeletedAccount {
     /// Its id, which is never reused.
     pub id: AccountId,
-    /// The domain that it belonged to, which may be deleted too.
+    /// The domain that it belonged to, which may have been deleted too.
     pub domain: DomainId,
     /// The address that it had, which another account may have by now.
     pub address: Address,
@@ -250,10 +259,10 @@ pub struct DeletedAccount {
 /// Settings of the whole system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// Domain of login names without `@`: the first domain created, unless changed.
+    /// Domain of login names without `@`. Initially this is the first domain that was created.
     pub default_domain: Option<DomainId>,
-    /// Receives mail to `<postmaster>` without a domain (RFC 5321 §4.5.1), and to `postmaster@` and `abuse@`
-    /// of domains without a contact.
+    /// Address that receives mail to `<postmaster>` without a domain (RFC 5321 §4.5.1), and to `postmaster@`
+    /// and `abuse@` of domains without a contact.
     pub postmaster: Option<Address>,
 }
 
@@ -276,12 +285,12 @@ pub struct MaybeStale<T> {
     pub is_current: bool,
 }
 
-/// The account or domain of a script.
+/// The account or domain to which a script belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScriptOwner {
     /// An account.
     Account(AccountId),
-    /// A domain: the mail of all its accounts.
+    /// A domain. Its scripts filter the mail of all its accounts.
     Domain(DomainId),
 }
 
@@ -300,9 +309,9 @@ impl From<DomainId> for ScriptOwner {
 /// When a domain's script runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScriptStage {
-    /// Before the scripts of its accounts.
+    /// Before the scripts of the domain's accounts.
     Before,
-    /// After them, if they keep the message.
+    /// After the scripts of the domain's accounts, if those scripts keep the message.
     After,
 }
 

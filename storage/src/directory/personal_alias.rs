@@ -1,6 +1,6 @@
 //! Personal aliases: aliases that an account creates for itself, and that may expire. Each is stored as an
-//! ordinary alias plus a separate record of its owner. Resolving the address therefore needs no extra read,
-//! and earlier releases deliver its mail too.
+//! ordinary alias plus a separate record that names its owner. Resolving the address therefore needs no extra
+//! read, and earlier releases can also deliver mail to the alias.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,12 +16,12 @@ use crate::kv::{KeyRange, RangeOptions, Transaction};
 use crate::types::{AccountId, Address, DomainId, Timestamp};
 use crate::{Error, Result, limits};
 
-/// An alias that belongs to the account to which it leads.
+/// An alias that belongs to an account and delivers to that account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PersonalAlias {
     /// Its address, in the domain of the account.
     pub address: Address,
-    /// When it is deleted, by the wall clock; `None`: never.
+    /// When it expires and is deleted, by the wall clock. With `None`, it never expires.
     pub expires: Option<Timestamp>,
 }
 
@@ -57,7 +57,8 @@ impl PersonalAliasRecord {
         keys::personal_alias(self.domain, &self.address)
     }
 
-    /// Returns the keys that list it by owner and by expiry. Their value is [`Self::key`].
+    /// Returns the alias's keys in the indexes by owner and by expiry. The value stored under each of them is
+    /// [`Self::key`].
     fn index_keys(&self) -> impl Iterator<Item = Bytes> {
         let by_expiry = self.due.map(|due| keys::alias_expiry(due, self.domain, &self.address));
         by_expiry.into_iter().chain([keys::owned_alias(self.owner, &self.address)])
@@ -77,9 +78,9 @@ impl PersonalAliasRecord {
 }
 
 impl Directory {
-    /// Creates an alias that leads to an account. The caller chooses an address at which no other account
-    /// expects mail. `Denied` if the domain allows no personal aliases; `TooLarge` if the account has reached
-    /// the domain's limit; `Exists` if the address is in use.
+    /// Creates an alias that delivers to an account. The caller must choose an address at which no other
+    /// account expects mail. `Denied` if the domain allows no personal aliases; `TooLarge` if the account has
+    /// reached the domain's limit; `Exists` if the address is in use.
     pub async fn create_personal_alias(&self, owner: AccountId, alias: &PersonalAlias) -> Result<()> {
         let missing = || Error::NotFound(format!("account {owner}").into());
         self.change(async |tx| {
@@ -114,8 +115,7 @@ impl Directory {
         owned(&mut self.shared.database.begin(), owner).await
     }
 
-    /// Returns, for each of these aliases of a domain, its [`PersonalAlias`], or `None` if it is an ordinary
-    /// alias.
+    /// Returns the [`PersonalAlias`] for each of a domain's `aliases`, or `None` for each ordinary alias.
     pub async fn as_personal(
         &self,
         domain: DomainId,
@@ -149,7 +149,7 @@ impl Directory {
         self.delete_all_indexed(keys::aliases_expired_at(now)).await
     }
 
-    /// Deletes the aliases to which a range of an index refers, and returns their number.
+    /// Deletes the aliases that are listed in a range of index keys, and returns their number.
     pub(super) async fn delete_all_indexed(&self, index: KeyRange) -> Result<usize> {
         let mut deleted = 0;
         loop {
@@ -184,7 +184,7 @@ async fn owned(tx: &mut Transaction, owner: AccountId) -> Result<Vec<PersonalAli
     Ok(found)
 }
 
-/// Deletes the alias to which a key of an index refers. Returns the affected cache key if there was such an alias.
+/// Deletes the alias that an index key refers to. Returns the affected cache key if there was such an alias.
 async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<CacheKey>> {
     let Some(key) = tx.get(&index).await? else { return Ok(None) };
     tx.clear(index);

@@ -1,5 +1,5 @@
-//! Stored records of the directory. They are separate from the public types, so that no type with a secret
-//! can be serialized by accident.
+//! Stored records of the directory. They are separate from the public types, so that a public type that
+//! contains a secret cannot be serialized by accident.
 
 use serde::{Deserialize, Serialize};
 
@@ -51,14 +51,15 @@ pub(super) struct DomainRecord {
     /// Host, port, and whether every address is a recipient.
     #[serde(default)]
     relay: Option<(String, u16, bool)>,
-    /// Set only from [`DataFormat::SECOND_FACTOR`] on, like the second factor of accounts.
+    /// Set only once all nodes read [`DataFormat::SECOND_FACTOR`]. The same holds for the second factor of
+    /// accounts.
     #[serde(default)]
     needs_second_factor: bool,
     #[serde(default)]
     trash_days: Option<u32>,
     #[serde(default)]
     journal: Option<Address>,
-    /// Stored as text, so that a rule of a later release does not make the record unreadable.
+    /// Stored as text, so that a rule written by a later release does not make the record unreadable.
     #[serde(default)]
     rules: Vec<String>,
     #[serde(default)]
@@ -260,9 +261,10 @@ pub(super) enum AddressRecord {
     Account(u64),
     /// The address as it was entered, and the targets.
     Alias(Address, Vec<Address>),
-    /// A recipient with a mailbox on the domain's other server. From [`DataFormat::RELAY_DOMAINS`] on.
+    /// A recipient with a mailbox on the server to which the domain relays. Requires
+    /// [`DataFormat::RELAY_DOMAINS`].
     Relayed,
-    /// The id of a group. From [`DataFormat::GROUPS`] on.
+    /// The id of a group. Requires [`DataFormat::GROUPS`].
     Group(u64),
 }
 

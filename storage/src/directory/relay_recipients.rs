@@ -1,5 +1,5 @@
-//! The recipients of domains with mailboxes on another server. Each is a record without content: this system
-//! only needs to know that the address exists.
+//! The recipients in relay domains, which have their mailboxes on another server. Each recipient is a record
+//! without content, because this system only needs to know that the address exists.
 
 use parking_lot::Mutex;
 
@@ -22,15 +22,15 @@ enum Change {
 }
 
 impl Directory {
-    /// Adds recipients to a domain that relays its mail, at most [`limits::RELAY_RECIPIENTS_BATCH`] at once. Addresses
-    /// that exist already stay as they are. Returns the number of new ones. `Invalid` if an address is not in the
-    /// domain.
+    /// Adds recipients to a domain that relays its mail, at most [`limits::RELAY_RECIPIENTS_BATCH`] at once.
+    /// Addresses that exist already stay as they are. Returns the number of new recipients. `Invalid` if an
+    /// address is not in the domain.
     pub async fn add_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
         self.change_relay_recipients(domain, addresses, Change::Add).await
     }
 
-    /// Removes recipients, like [`Self::add_relay_recipients`]. Accounts and aliases are not removed. Returns
-    /// the number of removed ones.
+    /// Removes recipients, with the same limit and errors as [`Self::add_relay_recipients`]. Accounts and
+    /// aliases are not removed. Returns the number of removed recipients.
     pub async fn delete_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
         self.change_relay_recipients(domain, addresses, Change::Remove).await
     }

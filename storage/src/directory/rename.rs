@@ -1,5 +1,5 @@
-//! Gives an account another address in its domain. The old one becomes an alias, so that everything which sends mail there
-//! keeps working.
+//! Gives an account another address in its domain. The old address becomes an alias, so that mail sent to it
+//! still arrives.
 
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new
-    /// address is in use, except as an alias of this account alone; `Invalid` if it is in another domain.
-    /// After an interruption, repeating the call completes the rename.
+    /// address is in use, unless it is an alias with this account as its only target; `Invalid` if the new
+    /// address is in another domain. After an interruption, repeating the call completes the rename.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {
@@ -134,7 +134,8 @@ impl Directory {
     }
 }
 
-/// Assigns its new address to an account, and makes the old one an alias. Returns the affected cache keys.
+/// Assigns the new address to an account, and makes the old address an alias. Returns the affected cache
+/// keys.
 async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) -> Result<[CacheKey; 2]> {
     let (domain, new) = (account.domain, &account.address);
     let known = tx.get(&keys::address_of(domain, new)).await?;
@@ -153,7 +154,7 @@ async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) ->
     Ok([claimed, CacheKey::Address(domain, keys::folded(old.local_part()))])
 }
 
-/// Removes the SCRAM keys of all passwords: their salt depends on the address.
+/// Removes the SCRAM keys of all passwords, because their salt depends on the address.
 async fn drop_scram_keys(tx: &mut Transaction, account: &mut Account) -> Result<()> {
     account.scram.clear();
     for (key, value) in tx.range(keys::app_passwords(account.id), RangeOptions::default()).collect().await? {

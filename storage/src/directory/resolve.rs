@@ -17,8 +17,8 @@ use crate::{Error, Result, limits};
 pub enum Resolution {
     /// The domain is not in this directory.
     NotLocal {
-        /// Whether that is known to be current. While the database is unavailable, the domain may have been
-        /// created on another node.
+        /// Whether this result is known to be current. While the database is unavailable, the domain may have
+        /// been created on another node.
         is_current: bool,
     },
     /// The domain is in this directory, but the address does not exist (`550 5.1.1`).
@@ -27,13 +27,13 @@ pub enum Resolution {
     Deliver {
         /// Accounts of this directory, each once, in the order in which they were found.
         accounts: Vec<Arc<Account>>,
-        /// Addresses to which the queue sends the message, each once: external addresses, the resolved
-        /// address itself if its domain relays mail to another server, and the addresses of `groups`, which
-        /// the queue expands to their members.
+        /// Addresses to which the queue sends the message, without duplicates. The list contains external
+        /// addresses and the addresses of `groups`, which the queue expands to their members. It also
+        /// contains the resolved address itself if that address is in a relay domain.
         forwards: Vec<Address>,
         /// Groups among `forwards`.
         groups: Vec<Arc<AddressGroup>>,
-        /// The part of `forwards` that leaves this installation's domains.
+        /// The addresses in `forwards` that are outside this installation's domains.
         external: ExternalForwards,
     },
 }
@@ -43,7 +43,7 @@ pub enum Resolution {
 pub struct ExternalForwards {
     /// The external addresses. Groups and recipients in relay domains are not included.
     pub addresses: Vec<Address>,
-    /// Accounts that forward to them without keeping a copy.
+    /// Accounts that forward to these addresses without keeping a copy.
     pub accounts: Vec<Arc<Account>>,
 }
 
@@ -65,17 +65,17 @@ enum ExpansionStep {
     Account(Arc<Account>),
     Alias(Arc<AddressRecord>),
     Group(Arc<AddressGroup>),
-    /// The owners' address of a group, which receives its reports.
+    /// The address of a group's owners, which receives the group's delivery reports.
     Owners(Arc<AddressGroup>),
     /// `postmaster` or `abuse` without an account or alias of its own. The given address receives its mail.
     Role(Address),
     CatchAll(Address),
-    /// A recipient with a mailbox on the domain's other server.
+    /// A recipient with a mailbox on the server to which the domain relays.
     Relayed(Arc<Domain>),
 }
 
-/// Whether the local part exists in every domain (RFC 2142 §4 and §5, RFC 5321 §4.5.1). Its mail must not be
-/// rejected for content or quota.
+/// Whether the local part is a role address that every domain must have: `postmaster` or `abuse` (RFC 2142 §4
+/// and §5, RFC 5321 §4.5.1). Mail to these addresses must not be rejected for content or quota.
 pub fn is_role(local_part: &str) -> bool {
     local_part.eq_ignore_ascii_case("postmaster") || local_part.eq_ignore_ascii_case("abuse")
 }
@@ -91,7 +91,8 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Returns whether an account or alias has this address itself, not only by a catch-all.
+    /// Returns whether this exact address is assigned, for example to an account or alias. A match by the
+    /// catch-all does not count.
     pub async fn is_assigned(&self, address: &Address) -> Result<bool> {
         let lookup = self.lookup();
         match lookup.place(address).await? {
@@ -109,8 +110,8 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Returns whether the account may use the address as sender. Allowed are its own address (also with a
-    /// detail or in an alias domain) and an alias that leads to it. A catch-all and the forwards of other
+    /// Returns whether the account may use the address as sender. It may use its own address (also with a
+    /// detail or in an alias domain) and any alias that delivers to it. A catch-all and the forwards of other
     /// accounts do not count.
     pub async fn may_send_as(&self, account: AccountId, address: &Address) -> Result<bool> {
         let lookup = self.lookup();
@@ -120,8 +121,8 @@ impl Directory {
 }
 
 impl Lookup<'_> {
-    /// Fails if the address is unknown only according to the local replica. Just the final result is checked,
-    /// because most lookups during an expansion find nothing anyway.
+    /// Fails if the address was not found and the answer came from the local replica, which may be stale.
+    /// Only the final result is checked, because most lookups during an expansion find nothing anyway.
     fn judge(&self, found: Resolution) -> Result<Resolution> {
         match found {
             Resolution::Unknown if !self.is_current() => Err(cut_off()),
@@ -221,7 +222,7 @@ impl Lookup<'_> {
         {
             return Ok(ExpansionStep::Owners(group));
         }
-        // The other server must accept the role addresses too (RFC 5321 §4.5.1).
+        // The server to which the domain relays must accept the role addresses too (RFC 5321 §4.5.1).
         let is_role = is_role(local_part);
         if let Some(relay) = &domain.relay
             && (relay.any_recipient || (is_role && domain.contact.is_none()))
@@ -257,8 +258,8 @@ impl Lookup<'_> {
         }
     }
 
-    /// Returns the recipient of a domain's role addresses: its contact, else the system's postmaster, else
-    /// the oldest account.
+    /// Returns the recipient of a domain's role addresses: the domain's contact if it has one, otherwise the
+    /// system's postmaster, otherwise the oldest account.
     async fn role(&self, domain: &Domain) -> Result<ExpansionStep> {
         let settings = self.settings().await?;
         for named in [&domain.contact, &settings.postmaster].into_iter().flatten() {
@@ -274,8 +275,8 @@ impl Lookup<'_> {
         Err(nobody(domain.name.as_str()))
     }
 
-    /// Returns whether mail to the address arrives anywhere. Role addresses and catch-alls do not count: they
-    /// may lead back to this address.
+    /// Returns whether mail to the address reaches any recipient. Role addresses and catch-alls do not count,
+    /// because they may lead back to this address.
     async fn leads_somewhere(&self, address: &Address) -> Result<bool> {
         let (mut seen, mut work) = (HashSet::new(), vec![self.place(address).await?]);
         while let Some(place) = work.pop() {
@@ -375,7 +376,8 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// Adds a recipient on the domain's other server. The local part is passed on as the sender wrote it.
+    /// Adds a recipient on the server to which the domain relays. The local part is passed on as the sender
+    /// wrote it.
     fn relay(&mut self, place: &ExpansionNode, domain: &Domain, depth: usize) -> Result<()> {
         let ExpansionNode::Here(_, local_part) = place else { return Ok(()) };
         let local_part = if depth == 0 { self.address.local_part() } else { local_part };
@@ -410,8 +412,8 @@ impl ExpansionResult {
         }
     }
 
-    /// Completes the expansion. An account that only forwards keeps its mail if no forward reaches a
-    /// recipient (because of loops or deleted addresses).
+    /// Completes the expansion. A forward-only account gets the message itself if none of its forwards
+    /// reaches a recipient (because of loops or deleted addresses).
     fn finish(mut self) -> Resolution {
         let forward_only = std::mem::take(&mut self.forward_only);
         let forwarders: HashSet<_> = forward_only.iter().map(|(place, _)| place).collect();

@@ -1,6 +1,6 @@
 //! Revisions of accounts, domains, aliases, groups and settings, for changes that must not overwrite
-//! concurrent changes. A revision is a hash of the object, so all nodes compute the same one and nothing more
-//! is stored.
+//! concurrent changes. A revision is a hash of the object, so all nodes compute the same one and it need not
+//! be stored.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::{Error, Result};
 
 /// An object of the directory that has a revision.
 pub trait Revised {
-    /// Returns 32 hexadecimal digits that change with the object.
+    /// Returns 32 hexadecimal digits that change whenever the object changes.
     fn revision(&self) -> String;
 }
 
@@ -21,7 +21,8 @@ pub(super) fn of_record(record: &impl Record) -> String {
 }
 
 impl Revised for Account {
-    /// Leaves out the hashes of passwords, which a login may replace, and the state of sessions.
+    /// The revision leaves out the state of sessions. It also leaves out password hashes, because a login may
+    /// replace them.
     fn revision(&self) -> String {
         let hidden = || Secret::new(String::new());
         let temporary = self.temporary_password.as_ref();

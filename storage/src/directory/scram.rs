@@ -1,5 +1,5 @@
-//! Keys that verify passwords by SCRAM (RFC 5802). They are encrypted with the cluster key, since a password can be
-//! guessed faster with them than with its hash.
+//! Keys that verify passwords by SCRAM (RFC 5802). They are encrypted with the cluster key, since an attacker
+//! could guess a password faster from its SCRAM keys than from its stored hash.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ impl ScramKeys {
 }
 
 impl Account {
-    /// Returns the stored hashes of the account's passwords.
+    /// Returns the hashes of the account's passwords, as they are stored.
     pub fn password_hashes(&self) -> impl Iterator<Item = &Secret<String>> {
         let temporary = self.temporary_password.as_ref().map(|password| &password.hash);
         self.password_hash.iter().chain(temporary)
@@ -53,8 +53,8 @@ impl Account {
 }
 
 impl Directory {
-    /// Returns the salt of a login name. It is the same for all passwords of an account, and the same whether or not
-    /// the account exists. `None` without a cluster key.
+    /// Returns the salt of a login name. The salt is the same for all passwords of an account, and does not
+    /// depend on whether the account exists. `None` if no cluster key is set.
     pub async fn scram_salt(&self, login: &str) -> Result<Option<[u8; 16]>> {
         Ok(self.salt(&self.canonical_login(login).await?))
     }
@@ -71,7 +71,7 @@ impl Directory {
     }
 
     /// Encrypts the SCRAM keys of a password. `stored_hash` is the password's hash as the directory stores
-    /// it. `None` without a cluster key.
+    /// it. `None` if no cluster key is set.
     pub fn seal_scram_keys(
         &self,
         address: &Address,
@@ -88,7 +88,8 @@ impl Directory {
         Some(ScramKeys { password: short_hash(stored_hash), sealed })
     }
 
-    /// Decrypts the keys of a password. `None` if they belong to another installation or address.
+    /// Decrypts the keys of a password. `None` if the keys were encrypted for another installation or
+    /// address.
     pub fn open_scram_keys(&self, address: &Address, keys: &ScramKeys) -> Option<ScramVerifier> {
         let opened = sealed::open(self.shared.cluster_key.get()?, &context(address), &keys.sealed)?;
         let record = ScramRecord::decode(opened.expose()).ok()?;
@@ -98,8 +99,9 @@ impl Directory {
         Some(ScramVerifier { iterations: record.iterations, keys: Secret::new(keys) })
     }
 
-    /// Returns whether every password that opens a session has usable keys. `known` is the account that
-    /// lacked keys in the last check. It is checked first, which usually avoids scanning all accounts.
+    /// Returns whether every password that can be used to log in has usable SCRAM keys. `known` is the
+    /// account that lacked keys in the last check. That account is checked first, which usually avoids
+    /// scanning all accounts.
     pub async fn has_all_scram_keys(&self, known: &mut Option<AccountId>) -> Result<bool> {
         if let Some(id) = *known
             && self.account(id).await?.is_some_and(|account| !self.has_scram_keys(&account))

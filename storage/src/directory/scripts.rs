@@ -1,5 +1,5 @@
-//! Mail filter scripts of accounts and domains. Each may store several scripts. An account can have one
-//! active script, and a domain two. Their content is opaque to this package.
+//! Mail filter scripts of accounts and domains. Each account or domain may store several scripts. An account
+//! can have one active script, and a domain can have two. This package does not interpret the scripts.
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ impl Directory {
         value.map(|value| ScriptRecord::decode(&value).map(|record| record.text)).transpose()
     }
 
-    /// Lists the scripts of an account or domain by name.
+    /// Lists the scripts of an account or domain, sorted by name.
     pub async fn scripts(&self, owner: impl Into<ScriptOwner>) -> Result<Vec<FilterScriptEntry>> {
         let owner = owner.into();
         let mut tx = self.shared.database.begin();
@@ -88,8 +88,8 @@ impl Directory {
         scripts.iter().map(entry).collect()
     }
 
-    /// Stores a script, replacing one with the same name. `Invalid` if the name is not allowed; `TooLarge` if
-    /// the text is too long or there are too many scripts.
+    /// Stores a script, replacing any script with the same name. `Invalid` if the name is not allowed;
+    /// `TooLarge` if the text is too long or there are too many scripts.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
         check_name(&script.name)?;
         let (owner, record) = (owner.into(), encode_bounded(&ScriptRecord { text: script.text.clone() })?);
@@ -158,8 +158,8 @@ impl Directory {
         .await
     }
 
-    /// Renames a script of an account; an active one stays active. `NotFound` if there is no script `from`;
-    /// `Exists` if there is a script `to`; `Invalid` if the new name is not allowed.
+    /// Renames a script of an account; an active script stays active. `NotFound` if there is no script
+    /// `from`; `Exists` if there is a script `to`; `Invalid` if the new name is not allowed.
     pub async fn rename_script(&self, account: AccountId, from: &str, to: &str) -> Result<()> {
         check_name(to)?;
         let owner = ScriptOwner::Account(account);
@@ -179,7 +179,7 @@ impl Directory {
     }
 }
 
-/// Returns the cache key that represents the scripts in the change log.
+/// Returns the cache key under which a change to this owner's scripts is logged.
 fn touched(owner: ScriptOwner) -> CacheKey {
     match owner {
         ScriptOwner::Account(account) => CacheKey::Account(account),
@@ -203,8 +203,8 @@ async fn read_active(
     Ok(Some(FilterScript { name, text: ScriptRecord::decode(&value)?.text }))
 }
 
-/// Returns the name of the active script and, for a domain, also the name of the script that runs after the
-/// scripts of accounts.
+/// Returns the names of the active scripts. An account has only the first of the two. For a domain, they are
+/// the scripts that run before and after the scripts of its accounts.
 async fn active_in(tx: &mut Transaction, owner: ScriptOwner) -> Result<[Option<String>; 2]> {
     let keys = match owner {
         ScriptOwner::Account(account) => [Some(keys::active_script(account)), None],
@@ -242,7 +242,7 @@ async fn check_count(tx: &mut Transaction, owner: ScriptOwner) -> Result<()> {
     }
 }
 
-/// Checks a name by RFC 5804 §1.6: no control characters, no line separators, at most 128 characters.
+/// Checks a name against RFC 5804 §1.6: no control characters, no line separators, at most 128 characters.
 fn check_name(name: &str) -> Result<()> {
     let is_allowed = |one: char| !one.is_control() && !matches!(one, '\u{2028}' | '\u{2029}');
     let is_valid = !name.is_empty() && name.chars().count() <= limits::SCRIPT_NAME_CHARACTERS;

@@ -32,7 +32,7 @@ pub struct SecondFactor {
     pub created: Timestamp,
 }
 
-/// What a submitted code has matched.
+/// What a submitted code matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CodeMatch {
     /// The app's code for this time step.
@@ -44,11 +44,11 @@ pub enum CodeMatch {
 /// Result of a login with a code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CodeResult {
-    /// It was right, and cannot be used again.
+    /// The code was right, and cannot be used again.
     Accepted,
-    /// It was wrong, or used before.
+    /// The code was wrong, or had been used before.
     Wrong,
-    /// Too many codes were wrong, so this one was not checked.
+    /// Too many codes were wrong, so this code was not checked.
     Locked,
 }
 
@@ -59,7 +59,8 @@ pub(super) struct SecondFactorRecord {
     last_step: u64,
     recovery_codes: Vec<[u8; 16]>,
     created: Timestamp,
-    /// Wrong codes in a row, and when the last one was given, by the store clock.
+    /// Number of consecutive wrong codes. `last_failure` is when the last of them was entered, by the store
+    /// clock.
     failures: u32,
     last_failure: Timestamp,
 }
@@ -69,7 +70,7 @@ impl Record for SecondFactorRecord {
 }
 
 /// Returns the associated data for the encryption. It binds a secret to its account, so that the secret
-/// cannot be moved to another one.
+/// cannot be moved to another account.
 fn context(account: AccountId) -> Vec<u8> {
     [&MARK[..], &account.0.to_be_bytes()].concat()
 }
@@ -109,8 +110,8 @@ impl Directory {
         record.map(|record| self.shared.open_factor(account, &record)).transpose()
     }
 
-    /// Stores a new secret, in place of one that was not confirmed. `Exists` if there is a confirmed one, `Invalid` while a
-    /// node runs a release that does not know second factors.
+    /// Stores a new secret, replacing any unconfirmed secret. `Exists` if the account has a confirmed second
+    /// factor; `Invalid` while a node runs a release that does not know second factors.
     pub async fn start_second_factor(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Result<()> {
         let record = SecondFactorRecord {
             secret: self.shared.seal_secret(account, secret),
@@ -138,8 +139,8 @@ impl Directory {
         write.await
     }
 
-    /// Turns the second factor on, with these recovery codes. `step` is the time step of the code that has
-    /// confirmed it. Ends all open sessions of mail programs.
+    /// Turns the second factor on, with these recovery codes. `step` is the time step of the code that
+    /// confirmed the secret. Ends all open sessions of mail programs.
     pub async fn confirm_second_factor(
         &self,
         account: AccountId,
@@ -170,8 +171,9 @@ impl Directory {
         .await
     }
 
-    /// Checks a code with `find`, and makes sure that it is not accepted again. After [`limits::SECOND_FACTOR_FAILURES`]
-    /// wrong ones in a row, none is accepted for [`limits::SECOND_FACTOR_LOCK`].
+    /// Checks a code with `find`, and makes sure that the code is not accepted again. After
+    /// [`limits::SECOND_FACTOR_FAILURES`] consecutive wrong codes, no code is accepted for
+    /// [`limits::SECOND_FACTOR_LOCK`].
     pub async fn use_second_factor(
         &self,
         account: AccountId,
@@ -216,7 +218,8 @@ async fn account_in(tx: &mut Transaction, account: AccountId) -> Result<AccountR
     }
 }
 
-/// Records in the account whether mail programs need app passwords, and ends their sessions.
+/// Records in the account whether it has a second factor, in which case mail programs need app passwords.
+/// Ends the sessions of mail programs.
 async fn set_flag(tx: &mut Transaction, account: AccountId, is_on: bool) -> Result<Vec<CacheKey>> {
     let mut record = account_in(tx, account).await?;
     record.set_second_factor(is_on);

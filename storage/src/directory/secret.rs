@@ -1,5 +1,5 @@
-//! A secret that all nodes share. It is the key of tokens that this installation puts into outgoing mail and
-//! verifies when they come back, for example in return paths.
+//! A secret that all nodes share. It is the key for the tokens that this installation puts into outgoing mail
+//! and verifies when they come back, for example in return paths.
 
 use super::keys;
 use super::store::Directory;

@@ -25,7 +25,7 @@ impl ReadSource {
         }
     }
 
-    /// Returns the values of a range of at most `most` keys.
+    /// Returns the values in a range. The range must not contain more than `most` keys.
     pub(super) async fn values(&self, range: KeyRange, most: usize) -> Result<Vec<Bytes>> {
         let pairs = match self {
             Self::Database(database) => {

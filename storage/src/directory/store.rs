@@ -1,4 +1,5 @@
-//! The directory's handle: settings, changes, id allocation and paged listings.
+//! The `Directory` handle, with its settings and the helpers for making changes, allocating ids and listing
+//! in pages.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -22,8 +23,8 @@ use crate::kv::{Database, KeyRange, RangeOptions, Transaction};
 use crate::types::{AccountId, OperationId, Secret};
 use crate::{Error, Result, limits};
 
-/// A handle on the directory; cheap to clone. Cached lookups are dropped within milliseconds of a change on
-/// any node. For a change made on this node, they are dropped before the call returns.
+/// A handle on the directory; cheap to clone. The affected cache entries are dropped within milliseconds of a
+/// change on any node. For a change made on this node, they are dropped before the call returns.
 #[derive(Clone)]
 pub struct Directory {
     pub(super) shared: Arc<Shared>,
@@ -47,7 +48,7 @@ impl Default for DirectoryConfig {
 
 pub(super) struct Shared {
     pub(super) config: DirectoryConfig,
-    /// Encrypts DKIM keys; not set in tests without them.
+    /// Key that encrypts DKIM keys. Tests that use no DKIM keys leave it unset.
     pub(super) cluster_key: OnceLock<Secret<[u8; 32]>>,
     pub(super) database: Database,
     pub(super) cache: Cache,
@@ -72,8 +73,8 @@ impl Directory {
         Ok(Self::start(database, config, cache, seen))
     }
 
-    /// Like [`Directory::open_with`], without waiting for the database: until it answers, lookups read the
-    /// local replica. `Unavailable` if there is no readable replica.
+    /// Like [`Directory::open_with`], but does not wait for the database. Until the database answers, lookups
+    /// read the local replica. `Unavailable` if there is no readable replica.
     pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
         let replica = database.local_replica();
         let replica = replica.ok_or_else(|| Error::Unavailable("a local replica of the directory".into()))?;
@@ -131,8 +132,8 @@ impl Directory {
         self.shared.version.subscribe()
     }
 
-    /// Subscribes to changes of the account. Occasionally the receiver is also notified of a change of
-    /// another account.
+    /// Subscribes to changes of the account. Occasionally the receiver is also notified when a different
+    /// account changes.
     pub fn subscribe_to(&self, account: AccountId) -> watch::Receiver<()> {
         self.shared.bells.subscribe(account)
     }
@@ -172,7 +173,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Returns an id that was never assigned before, and never will be again on any node.
+    /// Returns an id that was never assigned before, and that no node will assign again.
     pub(super) async fn new_id(&self) -> Result<u64> {
         let mut ids = self.shared.ids.lock().await;
         if let Some(id) = ids.next() {

@@ -1,4 +1,5 @@
-//! Logins in browsers. All nodes accept them, since a load balancer may send each request to another one.
+//! Browser sessions. Every node accepts every session, since a load balancer may send each request to a
+//! different node.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -15,7 +16,7 @@ use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 use crate::{Error, Result, limits};
 
-/// A login in a browser.
+/// A browser session, which a login has created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebSession {
     /// Hash of the secret that the browser sends. Only the hash is stored, so that a copy of the database
@@ -23,13 +24,14 @@ pub struct WebSession {
     pub id: [u8; 16],
     /// When the account logged in, by the wall clock.
     pub created: Timestamp,
-    /// Until when it is valid, by the wall clock.
+    /// When the session expires, by the wall clock.
     pub expires: Timestamp,
-    /// Hash of the password hash at the login: a changed password ends the session.
+    /// Hash of the account's password hash at the time of the login. It makes the session end when the
+    /// password changes.
     pub password_mark: [u8; 16],
-    /// IP address of the login; `None` if an earlier release has stored it.
+    /// IP address of the login; `None` if an earlier release created the session.
     pub source: Option<IpAddr>,
-    /// The browser's description of itself.
+    /// The browser's User-Agent text.
     pub client: String,
 }
 
@@ -57,7 +59,8 @@ impl From<WebSessionRecord> for WebSession {
 }
 
 impl Directory {
-    /// Stores a login. Removes the account's expired logins, and the oldest if there are too many.
+    /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
+    /// too many.
     pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
         let WebSession { id, created, expires, password_mark, source, client } = session.clone();
         let value =
@@ -80,14 +83,14 @@ impl Directory {
         write.await
     }
 
-    /// Returns a login, which may have expired. While the directory database is unavailable, it is read from
-    /// the local replica.
+    /// Returns a browser session, which may have expired. While the directory database is unavailable, the
+    /// session is read from the local replica.
     pub async fn web_session(&self, account: AccountId, id: [u8; 16]) -> Result<Option<WebSession>> {
         let value = self.uncached_source().value(&keys::web_session(account, id)).await?;
         value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
     }
 
-    /// Lists the logins of an account, newest first. Some may have expired.
+    /// Lists the browser sessions of an account, newest first. Some may have expired.
     pub async fn web_sessions(&self, account: AccountId) -> Result<Vec<WebSession>> {
         let stored = self.uncached_source().values(keys::web_sessions(account), limits::WEB_SESSIONS).await?;
         let mut sessions = Vec::with_capacity(stored.len());
@@ -98,7 +101,7 @@ impl Directory {
         Ok(sessions)
     }
 
-    /// Ends the open sessions of all mail programs, and all logins in browsers except `kept`. `NotFound` if
+    /// Ends the open sessions of all mail programs, and all browser sessions except `kept`. `NotFound` if
     /// there is no such account.
     pub async fn end_sessions(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
         let kept = kept.map(|id| keys::web_session(account, id));
@@ -118,7 +121,7 @@ impl Directory {
         .await
     }
 
-    /// Ends a login.
+    /// Ends a browser session.
     pub async fn delete_web_session(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         let delete = self.shared.database.run_idempotent(async |tx| {
             tx.clear(keys::web_session(account, id));

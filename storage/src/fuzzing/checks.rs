@@ -1,4 +1,4 @@
-//! The list of all checks.
+//! The list of all fuzz checks.
 
 use super::helpers::Check;
 use crate::{backup, bodies, certificates, cluster, directory, kv, mailstore, migrate, queue, raft, trace};

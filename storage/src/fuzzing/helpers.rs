@@ -1,11 +1,12 @@
-//! Helpers for the checks of each module.
+//! Helpers for the fuzz checks of each module.
 
 use bytes::Bytes;
 
 use crate::kv::record::Record;
 use crate::{Error, Result};
 
-/// Decodes arbitrary octets: returns an error, or asserts the invariants of the decoded value.
+/// A check decodes arbitrary octets. It either returns an error or asserts the invariants of the decoded
+/// value.
 pub type Check = fn(&Bytes) -> Result<()>;
 
 /// Runs one check. The only error that invalid octets may cause is `Corrupt`.

@@ -1,5 +1,5 @@
-//! All decoders of stored data, as checks for fuzz targets and tests. This module is built only for fuzzing
-//! and tests; the decoders stay private in their modules.
+//! Exposes all decoders of stored data as checks for fuzz targets and tests. This module is built only for
+//! fuzzing and tests; the decoders stay private in their modules.
 
 mod checks;
 mod helpers;

@@ -1,4 +1,5 @@
-//! Atomic operations on stored numbers, shared by transactions that read their own writes and by engines.
+//! Atomic operations on stored numbers. Engines use this code, and so do transactions when they read their
+//! own writes.
 
 use bytes::Bytes;
 
@@ -7,9 +8,9 @@ use bytes::Bytes;
 pub(crate) enum Atomic {
     /// Wrapping addition; an absent key counts as 0.
     Add(i64),
-    /// Unsigned maximum; an absent key takes the operand.
+    /// Unsigned maximum; an absent key is set to the operand.
     Max(u64),
-    /// Unsigned minimum; an absent key takes the operand.
+    /// Unsigned minimum; an absent key is set to the operand.
     Min(u64),
 }
 
@@ -27,7 +28,7 @@ impl Atomic {
     }
 }
 
-/// Reads the value of an atomic operation.
+/// Decodes a stored value as the number on which atomic operations work.
 pub(crate) fn number(value: &[u8]) -> u64 {
     let mut octets = [0; 8];
     let length = value.len().min(8);

@@ -1,5 +1,5 @@
-//! When a database last answered a commit. This shows whether it works: reads can succeed while the disk or
-//! the majority of the voters accepts no writes.
+//! Tracks when a database last answered a commit. Commits show better than reads whether the database works,
+//! because reads can succeed while the disk or the majority of the voters accepts no writes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use super::engine::Committed;
 use crate::{Error, Result};
 
-/// Times of the last answers to commits of this process, on its monotonic clock.
+/// When this process last got an answer to a commit, and when a commit last succeeded, on the monotonic
+/// clock.
 #[derive(Debug)]
 pub struct CommitActivity {
     opened: Instant,
-    /// Milliseconds after `opened`.
+    /// Time of the last answer, in milliseconds after `opened`.
     answered: AtomicU64,
     succeeded: AtomicU64,
 }

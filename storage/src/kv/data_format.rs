@@ -1,5 +1,5 @@
 //! Data formats: neighbouring releases run side by side during an upgrade, so a new form of stored data is
-//! written only once every node reads it ([`Transaction::may_write`](super::Transaction::may_write)).
+//! written only once every node can read it ([`Transaction::may_write`](super::Transaction::may_write)).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 pub struct DataFormat(u8);
 
 impl DataFormat {
-    /// Format of the first release. Its nodes do not state a format, so a node that states none reads only
-    /// this one.
+    /// Format of the first release. Nodes of that release do not announce a format, so a node that announces
+    /// none is assumed to read only this format.
     pub const FIRST: Self = Self(1);
-    /// Unreferenced objects are indexed by time, instead of being listed among the pending ones.
+    /// Unreferenced objects are indexed by time, instead of being listed among the pending objects.
     pub const UNREFERENCED_BY_TIME: Self = Self(2);
     /// DKIM keys are encrypted with the cluster key.
     pub const DKIM_ENCRYPTED: Self = Self(3);
@@ -25,7 +25,7 @@ impl DataFormat {
     pub const RELAY_DOMAINS: Self = Self(4);
     /// Addresses can belong to groups.
     pub const GROUPS: Self = Self(4);
-    /// Accounts can have a second factor, and domains require one.
+    /// Accounts can have a second factor, and domains can require one.
     pub const SECOND_FACTOR: Self = Self(4);
     /// Domains can have mail filter scripts.
     pub const DOMAIN_SCRIPTS: Self = Self(4);
@@ -36,18 +36,19 @@ impl DataFormat {
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LEGAL_HOLD;
 
-    /// Encodes this format as one octet, which a node appends to other data to state its format.
+    /// Encodes this format as one octet, which a node appends to other data to announce its format.
     pub(crate) fn octet(self) -> u8 {
         self.0
     }
 
-    /// Decodes the octet with which a node has stated its format. Without an octet, returns the first format.
+    /// Decodes the octet with which a node has announced its format. Without an octet, returns the first
+    /// format.
     pub(crate) fn stated(octet: Option<&u8>) -> Self {
         octet.copied().map_or(Self::FIRST, Self)
     }
 }
 
-/// The first format, for nodes that state none.
+/// The first format, for nodes that announce no format.
 impl Default for DataFormat {
     fn default() -> Self {
         Self::FIRST
@@ -58,8 +59,8 @@ impl Default for DataFormat {
 #[derive(Debug, Clone)]
 pub struct CommonFormat(Arc<Lowest>);
 
-/// The lowest formats that nodes have stated, from two sources. Both are needed, since a node can be missing
-/// from either.
+/// The lowest formats that nodes have announced, according to the node list and according to the heartbeats.
+/// Both sources are needed, since a node can be missing from either.
 #[derive(Debug)]
 struct Lowest {
     /// Lowest format of the nodes in the node list, including stopped ones.
@@ -69,13 +70,13 @@ struct Lowest {
 }
 
 impl CommonFormat {
-    /// For a database that only this process uses.
+    /// Creates the value for a database that only this process uses.
     pub fn single_node() -> Self {
         Self::new(DataFormat::CURRENT, DataFormat::CURRENT)
     }
 
-    /// For a database that other nodes use too. Allows only the first format until both the node list and the
-    /// heartbeats have been read.
+    /// Creates the value for a database that other nodes use too. Allows only the first format until both the
+    /// node list and the heartbeats have been read.
     pub fn of_cluster() -> Self {
         Self::new(DataFormat::FIRST, DataFormat::FIRST)
     }

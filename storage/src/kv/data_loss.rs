@@ -1,5 +1,5 @@
-//! Counts data losses. After a loss, ids that were already assigned may be missing from the store, so each id
-//! allocator skips ahead once before it assigns the next one (`docs/decisions/0015`). Each allocator decides
+//! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
+//! id allocator skips ahead once before it assigns another id (`docs/decisions/0015`). Each allocator decides
 //! which of its ids to skip, and how many.
 //! | key | value |
 //! | --- | --- |
@@ -50,7 +50,8 @@ pub async fn record_data_loss(database: &Database) -> Result<()> {
 /// Progress of one allocator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SkipProgress {
-    // Number of the last loss that the allocator has handled or, if `next` is set, is handling.
+    // Number of the last loss that the allocator has handled. If `next` is set, the allocator is still
+    // handling that loss.
     losses: u64,
     next: Option<Vec<u8>>,
 }
@@ -59,7 +60,7 @@ impl Record for SkipProgress {
     const VERSION: u8 = 1;
 }
 
-/// Work left for an allocator after a data loss, in one transaction or several.
+/// The work that an allocator still has to do after a data loss. It may take several transactions.
 #[derive(Debug)]
 pub(crate) struct PendingSkip {
     key: Bytes,
@@ -92,7 +93,7 @@ impl PendingSkip {
         Ok(Some(Self { key, losses, next }))
     }
 
-    /// Returns the number of the loss that is being handled, from 1.
+    /// Returns the number of the loss that is being handled. Losses are counted from 1.
     pub(crate) fn loss(&self) -> u64 {
         self.losses
     }

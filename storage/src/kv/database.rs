@@ -1,4 +1,5 @@
-//! Runs closures as transactions: retries conflicts, and applies operations with an id only once.
+//! Runs closures as transactions: retries them after conflicts, and ensures that an operation with an id is
+//! applied only once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,8 @@ pub struct Database {
 }
 
 /// Transaction closure for [`Database::run`]: `async |tx: &mut Transaction| …`. It may borrow from its
-/// environment (so it is written without `move`), and its future is `Send`. Never implemented by hand.
+/// environment (so it is written without `move`), and its future is `Send`. Do not implement this trait by
+/// hand.
 pub trait TransactionFn<'t, T>: Send + Sync {
     /// The closure's future.
     type Future: Future<Output = Result<T>> + Send;
@@ -57,7 +59,8 @@ impl Database {
         Self::shared(engine, CommonFormat::single_node())
     }
 
-    /// Creates a handle of an engine that other nodes use too. `formats`: which formats all of them read.
+    /// Creates a handle of an engine that other nodes use too. `formats` says which data formats all those
+    /// nodes can read.
     pub fn shared(engine: Arc<dyn Engine>, formats: CommonFormat) -> Self {
         let (clock, commits) = (LazyClock::new(engine.clone()), Arc::new(CommitActivity::new()));
         Self { engine, clock, commits, formats }
@@ -95,8 +98,8 @@ impl Database {
 
     /// Runs the closure and commits. `Conflict` and `TooOld` are retried with jittered backoff; after
     /// [`limits::TRANSACTION_ATTEMPTS`] runs the call fails with `Overloaded`. The closure must have no
-    /// effects outside the transaction. `CommitUnknown` is returned to the caller; where that matters, use
-    /// [`Database::run_idempotent`] or [`Database::run_once`].
+    /// effects outside the transaction. `CommitUnknown` is returned to the caller; if the caller cannot
+    /// handle it, use [`Database::run_idempotent`] or [`Database::run_once`].
     pub fn run<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<T>>
     where
         T: Send + 'a,
@@ -116,10 +119,11 @@ impl Database {
         self.run_with_retry(RetryPolicy::default(), body)
     }
 
-    /// Like [`Database::run`], but also retries `CommitUnknown` until the result is known. Only for closures
-    /// that change nothing more if an earlier run was committed, because they write the same again or store
-    /// the results of their operations ([`idempotency`]). Fails with `CommitUnknown` only if the result is
-    /// still unknown after [`limits::COMMIT_UNKNOWN_TIMEOUT`], or the engine shuts down.
+    /// Like [`Database::run`], but also retries `CommitUnknown` until the result is known. Use this only for
+    /// closures that have no further effect if an earlier run was committed. Such a closure either writes the
+    /// same values again or stores the results of its operations ([`idempotency`]). Fails with
+    /// `CommitUnknown` only if the result is still unknown after [`limits::COMMIT_UNKNOWN_TIMEOUT`], or the
+    /// engine shuts down.
     pub fn run_idempotent<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<T>>
     where
         T: Send + 'a,
@@ -154,7 +158,7 @@ impl Database {
     }
 
     /// Like [`Database::run_idempotent`], for any closure: the same transaction stores the result under the
-    /// operation id, and later runs return it. This includes calls by other nodes within
+    /// operation id, and later runs return it. Calls from other nodes get the stored result too, within
     /// [`limits::OPERATION_RETENTION`].
     pub fn run_once<'a, T, F>(&'a self, operation: OperationId, body: F) -> BoxFuture<'a, Result<T>>
     where
@@ -190,8 +194,8 @@ impl Database {
         })
     }
 
-    /// Deletes operation results that have expired at `now`, and returns their number. For a background
-    /// worker.
+    /// Deletes operation results that have expired at `now`, and returns their number. Meant to be called by
+    /// a background worker.
     pub async fn delete_expired_results(&self, now: Timestamp) -> Result<usize> {
         let mut removed = 0;
         for mut range in idempotency::expired_ranges(now) {
@@ -209,8 +213,8 @@ impl Database {
         Ok(removed)
     }
 
-    /// Clears a range with any number of keys, in several transactions, since one clears at most
-    /// [`limits::CLEAR_RANGE_KEYS`]. For background workers. Keys added meanwhile may remain.
+    /// Clears a range with any number of keys, in several transactions, since one transaction clears at most
+    /// [`limits::CLEAR_RANGE_KEYS`]. Meant for background workers. Keys added meanwhile may remain.
     pub async fn clear_range_in_batches(&self, mut range: KeyRange) -> Result<()> {
         loop {
             let from = range.clone();
@@ -222,7 +226,7 @@ impl Database {
     }
 
     /// Commits a transaction that changes nothing, to find out whether commits work. It is logged and synced
-    /// like any other.
+    /// like any other commit.
     pub async fn probe_commit(&self) -> Result<()> {
         let mut transaction = self.begin();
         // No transaction reads this key, so the probe causes no conflicts.

@@ -11,7 +11,7 @@ use super::range::KeyRange;
 use crate::{Result, limits};
 
 /// Position in the commit history. Our own engines give each commit its own version; FoundationDB may give
-/// one to several.
+/// several commits the same version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Version(pub u64);
 
@@ -35,7 +35,8 @@ impl Versionstamp {
         Version(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
     }
 
-    /// Returns the octets with this versionstamp in place of the ten at `offset`, which must exist.
+    /// Returns a copy of `octets` in which this versionstamp replaces the ten octets at `offset`. Those ten
+    /// octets must exist.
     pub(crate) fn fill_placeholder(self, octets: &[u8], offset: usize) -> Bytes {
         let mut octets = octets.to_vec();
         octets[offset..offset + self.0.len()].copy_from_slice(&self.0);
@@ -54,9 +55,9 @@ pub enum Mutation {
     ClearRange(KeyRange),
     /// Little-endian 64-bit wrapping addition; an absent key counts as 0.
     Add(Bytes, i64),
-    /// Unsigned little-endian 64-bit maximum; an absent key takes the operand.
+    /// Unsigned little-endian 64-bit maximum; an absent key is set to the operand.
     Max(Bytes, u64),
-    /// Unsigned little-endian 64-bit minimum; an absent key takes the operand.
+    /// Unsigned little-endian 64-bit minimum; an absent key is set to the operand.
     Min(Bytes, u64),
     /// Sets a key that contains a placeholder, which the commit replaces by its versionstamp.
     SetVersionstampedKey {
@@ -79,8 +80,8 @@ pub enum Mutation {
 }
 
 impl Mutation {
-    /// Returns the key range that it writes. `None` for a versionstamped key: it is unknown until the commit,
-    /// so no transaction can have read it.
+    /// Returns the key range that the mutation writes. `None` for a versionstamped key, because that key is
+    /// unknown until the commit, so no transaction can have read it.
     pub fn write_range(&self) -> Option<KeyRange> {
         match self {
             Self::Set(key, _) | Self::Clear(key) => Some(KeyRange::key(key)),
@@ -95,7 +96,7 @@ impl Mutation {
 /// A transaction submitted for commit.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct CommitRequest {
-    /// Version of its reads. `None` if it read nothing.
+    /// The transaction's read version. `None` if the transaction read nothing.
     pub read_version: Option<Version>,
     /// The commit fails with `Conflict` if any of these ranges was written after `read_version`.
     pub read_conflicts: Vec<KeyRange>,
@@ -110,7 +111,7 @@ pub struct CommitRequest {
 pub struct Committed {
     /// Reads at this version or a later one see the commit.
     pub version: Version,
-    /// The value that replaced its placeholders.
+    /// The versionstamp that replaced the placeholders in the commit's mutations.
     pub versionstamp: Versionstamp,
 }
 
@@ -128,25 +129,27 @@ pub struct Chunk {
 pub struct ChunkLimit {
     /// Maximum number of pairs.
     pub pairs: usize,
-    /// Octets of keys and values after which the step ends. It returns at least one pair.
+    /// The step ends once it has read this many octets of keys and values, but it always returns at least one
+    /// pair.
     pub octets: usize,
     /// Whether to read backwards from the end of the range.
     pub reverse: bool,
 }
 
 impl ChunkLimit {
-    /// Caps the limits at those of one local step, for requests from other nodes.
+    /// Caps the limits at the maximum size of a local read. Used for requests from other nodes.
     pub(crate) fn bounded(self) -> Self {
         let pairs = self.pairs.clamp(1, limits::RANGE_CHUNK_PAIRS);
         Self { pairs, octets: self.octets.min(limits::RANGE_CHUNK_OCTETS), ..self }
     }
 }
 
-/// All pairs of a store at one version, in key order. Reading them blocks, and has no time limit.
+/// All pairs of a store at one version, in key order. The iterator blocks the thread while it reads, and has
+/// no time limit.
 pub type PairScan = Box<dyn Iterator<Item = Result<(Bytes, Bytes)>> + Send>;
 
-/// Completes once the key may have changed since the watch's version. Only a hint: callers must read the key
-/// again. Dropping it cancels the watch.
+/// Completes once the key may have changed since the watch's version. This is only a hint, so callers must
+/// read the key again. Dropping the future cancels the watch.
 pub type Watch = futures::future::BoxFuture<'static, Result<()>>;
 
 /// Read-only local replica of a store. It shows a state that the store had at some moment. That state may be
@@ -174,8 +177,8 @@ pub trait Engine: Send + Sync + 'static {
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
 
     /// Commits durably. Returns once reads at the returned version see the commit. After `Conflict`,
-    /// `TooOld`, `Overloaded`, `DiskFull` and `Unavailable` nothing was changed; after `CommitUnknown` it may
-    /// have been.
+    /// `TooOld`, `Overloaded`, `DiskFull` and `Unavailable` nothing was changed; after `CommitUnknown` the
+    /// commit may have been applied.
     async fn commit(&self, commit: CommitRequest) -> Result<Committed>;
 
     /// Watches a key for changes after version `at`.
@@ -186,8 +189,8 @@ pub trait Engine: Send + Sync + 'static {
         limits::TRANSACTION_LIFETIME
     }
 
-    /// Returns this node's own replica, for callers that accept stale data. `None` if there is none that may
-    /// be read.
+    /// Returns this node's own replica, for callers that accept stale data. `None` if the node has no
+    /// readable replica.
     fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
         None
     }

@@ -1,13 +1,13 @@
 //! Stores results of operations under their ids, so that a retry returns the first result. An index by expiry
-//! time lets a worker read only the results that it deletes.
+//! time lets a worker read only the results that have expired.
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `I id` | the result |
 //! | `i shard slot id` | empty |
 //!
-//! A slot is ten minutes of the store clock. The 16 shards keep simultaneous commits from all writing to one
-//! place.
+//! A slot is ten minutes of the store clock. The 16 shards spread the writes of concurrent commits over the
+//! key space.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -32,8 +32,8 @@ impl Record for StoredResult {
     const VERSION: u8 = 1;
 }
 
-/// Returns the result that an earlier transaction stored under the id. For transactions that perform several
-/// operations; for a single one use [`super::Database::run_once`].
+/// Returns the result that an earlier transaction stored under the id. This is meant for transactions that
+/// perform several operations. For a single operation, use [`super::Database::run_once`].
 pub async fn load_result<T: DeserializeOwned>(
     tx: &mut Transaction,
     operation: OperationId,
@@ -143,7 +143,7 @@ mod tests {
         assert_eq!(database.delete_expired_results(ahead(25)).await.expect("trims"), 2);
     }
 
-    /// Each result is deleted after its own retention and not before, and no index entry remains.
+    /// Each result is deleted only once its own retention time has passed, and no index entry remains.
     #[tokio::test]
     async fn trimming_removes_exactly_expired_operations() {
         let database = Database::new(MemoryEngine::new());

@@ -32,21 +32,21 @@ pub mod subspace {
     pub const DUE: u8 = b'D';
     /// Results of operations, by operation id.
     pub const OPERATION: u8 = b'I';
-    /// Expiry index of these results.
+    /// Expiry index of the results of operations.
     pub const OPERATION_EXPIRY: u8 = b'i';
-    /// Recipients to whom each account has sent mail within a day.
+    /// Recipients to which each account has sent mail within the last day.
     pub const SENT: u8 = b's';
     /// Steps in the life of each message.
     pub const TRACE: u8 = b'T';
-    /// Records of expunged messages, kept for restore.
+    /// Records of expunged messages, kept so that they can be restored.
     pub const EXPUNGED: u8 = b'Y';
-    /// Outbox: one key per mailbox commit, for future consumers.
+    /// Outbox: one key per mailbox commit, for readers that follow all mailboxes.
     pub const OUTBOX: u8 = b'X';
     /// One heartbeat per node incarnation.
     pub const NODE: u8 = b'N';
     /// Domains, accounts and other directory records.
     pub const DIRECTORY: u8 = b'd';
-    /// Pieces of staged bodies.
+    /// Pieces of staged bodies, and the body store's other bookkeeping.
     pub const BODY_PIECE: u8 = b'b';
     /// Checkpoints of mailboxes, from which views load quickly.
     pub const OUTLINE: u8 = b'g';
@@ -78,16 +78,17 @@ pub mod subspace {
     pub const SEARCH: u8 = b'x';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Index of the access control lists by the users that they name. Also the mailboxes of other accounts
-    /// from which a user has unsubscribed.
+    /// Index of the access control lists by the users that they name. This subspace also records the
+    /// mailboxes of other accounts from which a user has unsubscribed.
     pub const GRANT: u8 = b'h';
     /// Lease of the node that makes backups, and the result of the last backups.
     pub const BACKUP: u8 = b'k';
-    /// Reports of other mail systems about this system's domains.
+    /// Reports from other mail systems about this system's domains.
     pub const REPORT: u8 = b'e';
     /// Audit log: what administrators and users have changed.
     pub const AUDIT: u8 = b'H';
-    /// Index of the accounts with push subscriptions, and the lease of the node that notifies them.
+    /// Index of the accounts with push subscriptions, and the lease of the node that sends push
+    /// notifications.
     pub const PUSH: u8 = b'P';
     /// Results of the daily checks, and accepted findings.
     pub const DOCTOR: u8 = b'u';
@@ -96,7 +97,7 @@ pub mod subspace {
 }
 
 /// Writes a key. Numbers are big-endian. In octet strings 0 is escaped as `00 FF`, and `00` ends the string,
-/// so that a string sorts before its extensions, whatever part follows.
+/// so that a string sorts before all longer strings that start with it, whatever key part follows.
 #[derive(Debug, Default)]
 pub struct KeyWriter(BytesMut);
 

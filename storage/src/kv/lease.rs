@@ -1,5 +1,6 @@
-//! Lease that elects one node for background work of the whole cluster. Two nodes may hold it for a moment,
-//! so each step of the work must check its conditions again in the transaction that makes its change.
+//! Lease that elects one node for background work of the whole cluster. Two nodes may briefly hold the lease
+//! at the same time, so each step of the work must check its conditions again in the transaction that makes
+//! its change.
 //!
 //! During an upgrade, a node of the newer release takes the lease at once, because an older release's garbage
 //! collection may delete objects that backups still need.
@@ -18,7 +19,7 @@ pub const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// A lease that is unchanged for this long, on the observer's monotonic clock, can be taken over.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Offset of the holder's data format in a lease. The first release wrote none.
+/// Offset of the holder's data format in a lease. The first release did not write a data format.
 const HOLDER_AND_NUMBER_OCTETS: usize = 24;
 
 /// A node's access to a lease.
@@ -28,19 +29,19 @@ pub struct Lease {
     holder: [u8; 16],
     /// Whether no other node can hold the lease.
     single_node: bool,
-    // Another holder's lease.
+    // The lease's value as last seen while another node held it.
     seen: Option<LastSeen<Bytes>>,
 }
 
 impl Lease {
-    /// Returns access to the lease stored under `key`. With a node id, a restarted node still owns the lease of
-    /// its earlier process. `single_node`: no other process uses the database.
+    /// Returns access to the lease stored under `key`. With a node id, a restarted node still owns the lease
+    /// of its earlier process. `single_node` means that no other process uses the database.
     pub fn new(db: Database, key: Bytes, node_id: Option<u64>, single_node: bool) -> Self {
         let holder = node_id.map_or_else(rand::random, |node| u128::from(node).to_be_bytes());
         Self { db, key, holder, single_node, seen: None }
     }
 
-    /// Acquires or renews the lease; returns whether it is held. `clock` must be monotonic.
+    /// Acquires or renews the lease; returns whether this node holds it. `clock` must be monotonic.
     pub async fn acquire(&mut self, clock: impl Fn() -> Instant) -> Result<bool> {
         let begun = clock();
         let expired = self.seen.as_ref().filter(|seen| seen.unchanged_for(begun) >= TAKEOVER_TIMEOUT);
@@ -56,7 +57,7 @@ impl Lease {
         Ok(self.seen.is_none())
     }
 
-    /// Releases the lease if it is held.
+    /// Releases the lease if this node holds it.
     pub async fn release(&mut self) -> Result<()> {
         let run = self.db.run(async |tx| {
             if tx.get(&self.key).await?.is_some_and(|value| value.starts_with(&self.holder)) {
@@ -67,9 +68,9 @@ impl Lease {
         run.await
     }
 
-    /// Acquires or renews the lease, and returns `None`. If another node of this or a newer release holds it,
-    /// changes nothing and returns the lease's value. `taken` is a value that is known to have expired: a
-    /// lease with that value is taken over.
+    /// Acquires or renews the lease, and returns `None`. If the lease is held by another node that runs this
+    /// release or a newer one, changes nothing and returns the lease's value. `taken` is a value that is
+    /// known to have expired: a lease with that value is taken over.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)

@@ -1,5 +1,5 @@
 //! Detects that another node has stopped. A running node keeps changing a value in the store, so a value that
-//! stays the same shows that it has stopped. Uses only the observer's monotonic clock.
+//! stays the same shows that the node has stopped. Uses only the observer's monotonic clock.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(crate) struct LastSeen<T> {
 }
 
 impl<T: PartialEq> LastSeen<T> {
-    /// Records the first value. `after_read` is the time after it was read.
+    /// Records the first value. `after_read` is a time just after the read finished.
     pub(crate) fn new(value: T, after_read: Instant) -> Self {
         Self { value, since: after_read }
     }

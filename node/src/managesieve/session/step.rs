@@ -1,4 +1,4 @@
-//! Steps that a session requests from its driver, and the possible results.
+//! Steps that a session asks its driver to perform, and their possible results.
 
 use sterna_gateway::login::sasl::Credentials;
 use sterna_storage::directory::FilterScriptEntry;
@@ -32,14 +32,14 @@ pub enum LoginRefusal {
     Unavailable,
 }
 
-/// An operation on the account's scripts. Names and scripts are valid.
+/// An operation on the account's scripts. The session has already validated its names and script text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptRequest {
     /// Lists all scripts.
     List,
     /// Reads a script.
     Read(String),
-    /// Checks whether another script, or a longer one, can be stored.
+    /// Checks whether there is room to store a script with this name.
     CheckSpace(String),
     /// Stores a script.
     Store(String, String),
@@ -51,10 +51,10 @@ pub enum ScriptRequest {
     Rename(String, String),
 }
 
-/// What a request found.
+/// Result of a [`ScriptRequest`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptResult {
-    /// The change is made.
+    /// The change was made.
     Done,
     /// All scripts.
     Listed(Vec<FilterScriptEntry>),
@@ -68,7 +68,7 @@ pub enum ScriptResult {
     Active,
     /// There are too many scripts.
     TooMany,
-    /// The request is invalid, with the reason.
+    /// The request is invalid. Contains the reason.
     Invalid(String),
     /// Temporary server error.
     Unavailable,

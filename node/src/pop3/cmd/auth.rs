@@ -8,7 +8,8 @@ use sterna_gateway::login::sasl::{self, Exchange, SaslError};
 use crate::pop3::codec::{err, ok, terminate};
 use crate::pop3::session::{LoginRefusal, Session, State, Step};
 
-/// Lists the mechanisms for AUTH without arguments: Outlook sends it before it uses any mechanism.
+/// Lists the mechanisms in reply to AUTH without arguments. Outlook sends that command before it uses any
+/// mechanism.
 pub(super) fn mechanisms(session: &Session, output: &mut BytesMut) -> Step {
     ok(output, "mechanisms follow");
     if session.may_log_in() {

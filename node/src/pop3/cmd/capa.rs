@@ -1,5 +1,6 @@
-//! CAPA (RFC 2449 §5): the same list in both states, except that STLS is listed only where it is possible
-//! (RFC 2595 §4), and login methods only where the password is protected.
+//! CAPA (RFC 2449 §5). The list is the same before and after login, with two exceptions: STLS is listed only
+//! while it can be used (RFC 2595 §4), and login methods are listed only if the connection protects the
+//! password.
 
 use bytes::BytesMut;
 

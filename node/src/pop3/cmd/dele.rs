@@ -1,4 +1,4 @@
-//! `DELE msg` (RFC 1939 §5): marks a message as deleted; QUIT removes it.
+//! `DELE msg` (RFC 1939 §5): marks a message as deleted; the message is removed at QUIT.
 
 use bytes::BytesMut;
 

@@ -1,4 +1,4 @@
-//! `LIST [msg]` and `UIDL [msg]` (RFC 1939 §5, §7), which share their format.
+//! `LIST [msg]` and `UIDL [msg]` (RFC 1939 §5, §7), which have the same response format.
 
 use std::fmt::Write as _;
 

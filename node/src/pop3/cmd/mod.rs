@@ -1,4 +1,4 @@
-//! Effects of each command, one file per command, with its RFC grammar in the module's documentation.
+//! The POP3 commands, one per file. Each module's documentation gives the command's RFC grammar.
 
 mod auth;
 mod capa;

@@ -1,4 +1,5 @@
-//! QUIT (RFC 1939 §4, §6): in the TRANSACTION state it enters UPDATE, the only state that removes messages.
+//! QUIT (RFC 1939 §4, §6). A QUIT in the TRANSACTION state moves the session to the UPDATE state, which is
+//! the only state in which messages are removed.
 
 use bytes::BytesMut;
 use sterna_storage::Error;
@@ -20,7 +21,7 @@ pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
     Step::Update(deleted)
 }
 
-/// Writes the reply after messages were removed, or could not be.
+/// Writes the reply to QUIT after the attempt to remove the deleted messages.
 pub(in crate::pop3) fn updated(session: &Session, result: &Result<(), Error>, output: &mut BytesMut) {
     let State::Update { remaining } = session.state else { return };
     if let Err(error) = result {

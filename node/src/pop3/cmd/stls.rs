@@ -1,4 +1,4 @@
-//! STLS (RFC 2595 §4): only in the AUTHORIZATION state, and only once.
+//! STLS (RFC 2595 §4). It is allowed only in the AUTHORIZATION state, and only once.
 
 use bytes::BytesMut;
 

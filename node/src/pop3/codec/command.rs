@@ -8,7 +8,7 @@ pub enum Command<'a> {
     Mechanisms,
     /// `AUTH mechanism [initial-response]` (RFC 5034 §4).
     Auth {
-        /// Mechanism name, in the client's spelling.
+        /// Mechanism name, as the client spelled it.
         mechanism: &'a str,
         /// Initial response in base64; `=` if empty.
         initial_response: Option<&'a str>,
@@ -128,7 +128,8 @@ impl std::fmt::Debug for Command<'_> {
     }
 }
 
-/// Converts a keyword to upper case: three or four letters in any case (RFC 1939 §3).
+/// Converts a keyword to upper case. A keyword has three or four letters and is case-insensitive
+/// (RFC 1939 §3).
 fn upper_case<'k>(keyword: &str, upper: &'k mut [u8; 4]) -> Result<&'k [u8], CommandError> {
     let upper = upper.get_mut(..keyword.len()).ok_or(CommandError::Unknown)?;
     upper.copy_from_slice(keyword.as_bytes());

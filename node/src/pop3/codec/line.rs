@@ -9,25 +9,25 @@ use crate::limits::POP3_LINE_OCTETS;
 pub enum Line {
     /// A line without its line ending.
     Complete(Bytes),
-    /// A line over [`POP3_LINE_OCTETS`]; it was dropped.
+    /// A line longer than [`POP3_LINE_OCTETS`]. Its content was discarded.
     TooLong,
 }
 
 /// Finds lines in the received data.
 ///
-/// Lines end in CRLF (RFC 1939 §3). Bare LF is accepted too: nothing in POP3 depends on the difference, and
-/// people type commands by hand.
+/// Lines end in CRLF (RFC 1939 §3). Bare LF is accepted too: nothing in POP3 depends on the kind of line
+/// ending, and people type commands by hand.
 #[derive(Debug, Default)]
 pub struct LineDecoder {
-    // Octets at the start of the buffer that are known to contain no LF.
+    // Number of octets at the start of the buffer that are known to contain no LF.
     searched_octets: usize,
-    // The current line is over the limit and is dropped up to its end.
+    // Whether the current line exceeds the limit, so that input is discarded up to the next line ending.
     dropping: bool,
 }
 
 impl LineDecoder {
-    /// Removes the next line from `buffer`; `None` if more input is needed. Without a line ending, `buffer`
-    /// never holds more than [`POP3_LINE_OCTETS`] and the last read.
+    /// Removes the next line from `buffer`; `None` if more input is needed. Even if no line ending arrives,
+    /// `buffer` never holds more than [`POP3_LINE_OCTETS`] plus the octets of the last read.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Option<Line> {
         let Some(found) = memchr::memchr(b'\n', &buffer[self.searched_octets..]) else {
             self.searched_octets = buffer.len();

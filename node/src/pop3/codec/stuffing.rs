@@ -1,9 +1,9 @@
-//! Byte-stuffing of messages (RFC 1939 §3): adds a dot before each line that begins with one, and ends with a
-//! line that contains a single dot. Works on a stream, however it is split.
+//! Byte-stuffing of messages (RFC 1939 §3): adds a dot before each line that begins with a dot, and ends the
+//! message with a line that contains a single dot. The message may arrive in chunks of any size.
 
 use bytes::BytesMut;
 
-/// Position in the current line after the last octet.
+/// Where in a line the last processed octet was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum At {
     LineStart,
@@ -45,8 +45,8 @@ impl Stuffer {
         };
     }
 
-    /// Returns whether the octet at `position` of `chunk` starts a line: it is the message's first or follows
-    /// CRLF.
+    /// Returns whether the octet at `position` of `chunk` starts a line, that is, whether it is the first
+    /// octet of the message or follows CRLF.
     fn begins_line(&self, chunk: &[u8], position: usize) -> bool {
         match position {
             0 => self.at == At::LineStart,

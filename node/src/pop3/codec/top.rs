@@ -1,5 +1,5 @@
 //! Cuts a message for TOP (RFC 1939 §7): after its header, the empty line, and the requested number of body
-//! lines. Works on a stream, however it is split.
+//! lines. The message may arrive in chunks of any size.
 
 /// Finds the end of the TOP response in a streamed message.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ impl TopCutter {
         Self { body_lines_left: body_lines, in_body: false, line: LineSoFar::Nothing }
     }
 
-    /// Returns how many octets of `chunk` belong to the response. If that is less than its length, or
-    /// [`is_done`](Self::is_done) returns true, the rest of the message need not be read.
+    /// Returns how many octets of `chunk` belong to the response. If the result is less than the chunk's
+    /// length, or [`is_done`](Self::is_done) returns true, the rest of the message need not be read.
     pub fn take(&mut self, chunk: &[u8]) -> usize {
         let mut position = 0;
         while position < chunk.len() && !self.is_done() {

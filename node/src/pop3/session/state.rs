@@ -37,7 +37,7 @@ pub struct Session {
 /// Session states of RFC 1939 §3, and the steps of a login.
 #[derive(Debug)]
 pub(in crate::pop3) enum State {
-    /// `user`: the login name, if the last command was a successful USER.
+    /// The AUTHORIZATION state. `user` is the login name if the last command was a successful USER.
     Authorization {
         user: Option<String>,
     },
@@ -48,7 +48,7 @@ pub(in crate::pop3) enum State {
         is_token: bool,
     },
     Transaction(Maildrop),
-    /// After QUIT; `remaining` messages are left in the maildrop.
+    /// The UPDATE state, after QUIT. `remaining` is the number of messages left in the maildrop.
     Update {
         remaining: usize,
     },
@@ -82,7 +82,8 @@ impl Session {
         self.facts.mechanisms = mechanisms;
     }
 
-    /// Continues after the TLS handshake. Earlier plaintext commands have no effect (RFC 2595 §4).
+    /// Continues after the TLS handshake. Anything learned from earlier plaintext commands is discarded
+    /// (RFC 2595 §4).
     pub fn tls_started(&mut self) {
         self.facts.is_secure = true;
         self.state = State::Authorization { user: None };
@@ -94,12 +95,12 @@ impl Session {
         self.state = State::Transaction(maildrop);
     }
 
-    /// Ends [`Step::LogIn`]: the SASL exchange continues.
+    /// Ends [`Step::LogIn`] with another challenge: the SASL exchange continues.
     pub fn login_continues(&mut self, next: NextChallenge, output: &mut BytesMut) {
         cmd::challenge(self, next.exchange, &next.text, output);
     }
 
-    /// Ends [`Step::LogIn`] with an error. Too many failed logins close the session.
+    /// Ends [`Step::LogIn`] with an error. The session is closed after too many failed logins.
     pub fn login_failed(&mut self, refusal: LoginRefusal, output: &mut BytesMut) -> Step {
         let state = std::mem::replace(&mut self.state, State::Authorization { user: None });
         if matches!((state, refusal), (State::LoggingIn { is_token: true }, LoginRefusal::Invalid)) {
@@ -154,13 +155,13 @@ impl Session {
         self.facts.offers_tls && !self.facts.is_secure && matches!(self.state, State::Authorization { .. })
     }
 
-    /// Rejects a login in plaintext, which policy forbids (RFC 3206 §4).
+    /// Rejects a login on an unencrypted connection as a policy violation (RFC 3206 §4).
     pub(in crate::pop3) fn refuse_clear_text(&mut self, output: &mut BytesMut) -> Step {
         err(output, Some(ResponseCode::Auth), "start TLS before the login");
         Step::Continue
     }
 
-    /// Rejects an invalid command. Too many of them close the session.
+    /// Rejects an invalid command. The session is closed after too many invalid commands.
     pub(in crate::pop3) fn error(&mut self, text: impl std::fmt::Display, output: &mut BytesMut) -> Step {
         self.errors += 1;
         if self.errors >= POP3_ERRORS {

@@ -1,4 +1,4 @@
-//! Steps that a session requests from its driver, and the possible results.
+//! Steps that a session asks its driver to perform, and their possible results.
 
 use sterna_gateway::login::sasl::Credentials;
 use sterna_storage::types::{Uid, UidSet};

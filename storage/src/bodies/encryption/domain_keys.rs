@@ -1,5 +1,5 @@
-//! Domain keys: stored wrapped in the metadata, with a copy in the object store for recovery without
-//! metadata. Erasing a key deletes both.
+//! Domain keys. Each is stored in wrapped form in the metadata. A copy in the object store allows recovery
+//! without the metadata. Erasing a key deletes both copies.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,12 +18,13 @@ use crate::limits::DOMAIN_KEYS_CACHED;
 use crate::types::{DomainId, Secret, Timestamp};
 use crate::{Error, Result};
 
-/// How long an unwrapped key is cached, and thus how long other nodes can still use an erased one.
+/// How long an unwrapped key is cached, and thus how long other nodes can still use a key after it was
+/// erased.
 const KEPT: Duration = Duration::from_secs(60);
-/// First octets of the copy in the object store.
+/// First octets of a domain key's copy in the object store.
 const MAGIC: &[u8; 8] = b"sternaK1";
 
-/// Length of that copy: magic number, domain, wrapped key, CRC-32C.
+/// Length of a domain key's copy: magic number, domain, wrapped key, CRC-32C.
 pub(in crate::bodies) const DOMAIN_KEY_COPY_OCTETS: u64 =
     (MAGIC.len() + 8 + WRAPPED_DOMAIN_KEY_OCTETS + 4) as u64;
 const VERSION: u8 = 1;
@@ -37,7 +38,7 @@ pub(in crate::bodies) struct DomainKeys {
 }
 
 impl DomainKeys {
-    /// Checks the cluster key against the store. `Invalid` if the store was created with another one.
+    /// Checks the cluster key against the store. `Invalid` if the store was created with another cluster key.
     pub(in crate::bodies) async fn open(db: Database, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
         let cluster = ClusterKey::new(cluster_key);
         check(&db, &cluster).await?;
@@ -86,8 +87,8 @@ impl DomainKeys {
     }
 
     /// Copies the wrapped key to the object store, once per domain and process. Must be called before the
-    /// domain's first body is written there, because bodies cannot be recovered from the bucket without the
-    /// key.
+    /// domain's first body is written to the object store, because bodies cannot be recovered from the bucket
+    /// without the key.
     pub(in crate::bodies) async fn back_up(&self, objects: &ObjectClient, domain: DomainId) -> Result<()> {
         if self.copied.lock().contains(&domain) {
             return Ok(());
@@ -115,7 +116,8 @@ impl DomainKeys {
         self.db
             .run(async |tx| {
                 tx.set(keys::domain_key(domain), encode(None));
-                // Another node may be writing the copy right now, so it is deleted repeatedly until `until`.
+                // Another node may be writing the copy right now, so the copy is deleted repeatedly until the
+                // time `until`.
                 tx.set(name.key(), PendingObject::Abandoned(until).encode());
                 Ok(())
             })

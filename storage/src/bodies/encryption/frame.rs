@@ -1,7 +1,8 @@
 //! Splits a body into frames of 64 KiB; each is compressed if that saves space, then encrypted. Reading a
 //! range decrypts and verifies only the frames that it touches.
 //!
-//! The encrypted content is one octet that names the codec, followed by the frame in that codec.
+//! The encrypted content is one octet that names the codec, followed by the frame's data, encoded with that
+//! codec.
 
 use std::cell::RefCell;
 
@@ -13,7 +14,7 @@ use crate::{Error, Result};
 
 /// Plaintext length of every frame except the last.
 pub(in crate::bodies) const FRAME_OCTETS: usize = 64 * 1024;
-/// Octets that sealing adds to a frame: codec and tag.
+/// Octets that sealing adds to a frame: the codec octet and the authentication tag.
 pub(in crate::bodies) const FRAME_OVERHEAD_OCTETS: usize = 1 + TAG_OCTETS;
 /// Length of the longest sealed frame.
 pub(in crate::bodies) const SEALED_FRAME_OCTETS: usize = FRAME_OCTETS + FRAME_OVERHEAD_OCTETS;
@@ -32,17 +33,17 @@ thread_local! {
         RefCell::new(Compressor::new(ZSTD_LEVEL).expect("level 1 is valid"));
     static DECOMPRESSOR: RefCell<Decompressor<'static>> =
         RefCell::new(Decompressor::new().expect("a decompressor without a dictionary is valid"));
-    // Buffer for decrypted frames before decompression. Grows to the longest one so far.
+    // Buffer for decrypted frames before decompression. Grows to the length of the longest frame so far.
     static OPENED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Returns the number of frames of a body of `size` octets: at least one, so that an empty body is
-/// authenticated too.
+/// Returns the number of frames in a body of `size` octets. There is always at least one frame, so that an
+/// empty body is authenticated too.
 pub(in crate::bodies) fn frame_count(size: u64) -> usize {
     usize::try_from(size.div_ceil(FRAME_OCTETS as u64).max(1)).unwrap_or(usize::MAX)
 }
 
-/// Returns the plaintext octets of frame `number` of a body of `size` octets.
+/// Returns the plaintext length of frame `number` in a body of `size` octets.
 pub(in crate::bodies) fn plain_octets(size: u64, number: u32) -> usize {
     let start = u64::from(number) * FRAME_OCTETS as u64;
     size.saturating_sub(start).min(FRAME_OCTETS as u64) as usize
@@ -61,8 +62,8 @@ impl Sealer {
         Self { key, next: 0, raw_frames_left: 0 }
     }
 
-    /// Appends the next frame to `out` and returns its sealed length. Every frame except the last must have
-    /// [`FRAME_OCTETS`].
+    /// Appends the next frame to `out` and returns its sealed length. Every frame except the last must be
+    /// [`FRAME_OCTETS`] long.
     pub(in crate::bodies) fn seal(&mut self, plain: &[u8], last: bool, out: &mut Vec<u8>) -> u32 {
         debug_assert!(last || plain.len() == FRAME_OCTETS, "only the last frame may be short");
         let start = out.len();
@@ -86,7 +87,8 @@ impl Sealer {
     }
 }
 
-/// Appends `plain` compressed if that saves at least a sixteenth; otherwise leaves `out` unchanged.
+/// Appends `plain` in compressed form if compression saves at least a sixteenth of its length; otherwise
+/// leaves `out` unchanged.
 fn compress(plain: &[u8], out: &mut Vec<u8>) -> bool {
     if plain.len() < COMPRESS_FROM_OCTETS {
         return false;

@@ -1,11 +1,11 @@
-//! Encrypts bodies. Each body has a random key, wrapped by its domain's key, which the cluster key wraps.
-//! Erasing a domain's key makes all its bodies unreadable.
+//! Encrypts bodies. Each body has a random key. The domain's key wraps the body's key, and the cluster key
+//! wraps the domain's key. Erasing a domain's key makes all its bodies unreadable.
 //!
 //! Body keys are wrapped with AES-KW (RFC 3394), which needs no nonce: a domain key can wrap any number of
 //! body keys without a risk of nonce collisions. The few domain keys are wrapped with AES-256-GCM and a
 //! random nonce, with the domain's id as associated data. Frames are encrypted with AES-256-GCM under the
-//! body's own key. Their nonce is the frame's number and whether it is the last (the STREAM construction), so
-//! swapped, repeated and missing frames are detected.
+//! body's own key. A frame's nonce consists of the frame's number and a flag that marks the last frame (the
+//! STREAM construction), so swapped, repeated and missing frames are detected.
 
 use std::fmt;
 
@@ -25,9 +25,9 @@ pub(in crate::bodies) const WRAPPED_KEY_OCTETS: usize = KEY_OCTETS + 8;
 /// Length of a wrapped domain key: nonce, key, tag.
 pub(in crate::bodies) const WRAPPED_DOMAIN_KEY_OCTETS: usize = NONCE_LEN + KEY_OCTETS + TAG_OCTETS;
 
-/// Associated data of every frame, followed by the body's id.
+/// Start of the associated data of every frame. The body's id follows.
 const FRAME_CONTEXT: &[u8; 8] = b"sternaB1";
-/// Associated data of every wrapped domain key, followed by the domain's id.
+/// Start of the associated data of every wrapped domain key. The domain's id follows.
 const DOMAIN_CONTEXT: &[u8; 8] = b"sternaD1";
 
 /// Key of a body, wrapped by its domain's key.
@@ -93,7 +93,7 @@ impl DomainKey {
         Self(random_key())
     }
 
-    /// Creates a key for the body; returns it with its wrapped form.
+    /// Creates a key for the body; returns the key both plain and wrapped.
     pub(in crate::bodies) fn new_body_key(&self, body: BodyId) -> (BodyKey, WrappedKey) {
         let key = random_key();
         let mut wrapped = [0; WRAPPED_KEY_OCTETS];
@@ -139,7 +139,7 @@ impl BodyKey {
         out.extend_from_slice(tag.expect("a frame is within AES-GCM's limit").as_ref());
     }
 
-    /// Decrypts a frame into `out`, which has the length of the plaintext.
+    /// Decrypts a frame into `out`, which must have the length of the plaintext.
     pub(in crate::bodies) fn open(&self, frame: FrameNumber, sealed: &[u8], out: &mut [u8]) -> Result<()> {
         let corrupt = || Error::Corrupt(format!("frame {} cannot be decrypted", frame.number).into());
         let (sealed, tag) = sealed.split_last_chunk::<TAG_OCTETS>().ok_or_else(corrupt)?;

@@ -1,6 +1,6 @@
-//! Garbage collection: runs all of its steps, and deletes bodies without references. Each step decides on a
-//! deletion in the same transaction in which it checks that nothing needs the object (invariant I5,
-//! docs/architecture.md).
+//! Runs all steps of garbage collection, and implements the step that deletes bodies without references. Each
+//! step decides on a deletion in the same transaction in which it checks that nothing needs the object
+//! (invariant I5, docs/architecture.md).
 
 use std::time::Duration;
 
@@ -21,15 +21,15 @@ use crate::types::BodyId;
 use crate::{Error, Result};
 
 impl BodyStore {
-    /// Collects garbage once. Calls are serialized.
+    /// Collects garbage once. Concurrent calls run one after another.
     pub async fn run_gc(&self) -> Result<GcTotals> {
         let mut memory = self.inner.collecting.lock().await;
         let mut collected = GcTotals::default();
         let unreferenced = self.collect_candidates(&mut collected).await;
         let rewritten = self.collect_segments(&mut memory, &mut collected).await;
-        // Runs even if the steps before failed: a full disk or object store accepts no writes until something
-        // is deleted. The clock is read from memory, since syncing it may need a write; that reading may lag
-        // behind, but is never ahead.
+        // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
+        // no writes until something is deleted. The clock is read from memory, since syncing it may need a
+        // write. The time in memory may lag behind the stored time, but is never ahead of it.
         let now = self.inner.db.clock().await?.now();
         let mut pass = DeletionPass::new(now, &mut collected);
         let settled = self.settle_objects(&mut memory, &mut pass).await;
@@ -37,7 +37,7 @@ impl BodyStore {
         settled.and(unreferenced).and(rewritten).map(|()| collected)
     }
 
-    /// Deletes the candidates that have no reference left.
+    /// Deletes those bodies among the candidates (`b c` keys) that have no reference left.
     async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
         let delay = self.inner.config.deletion_delay;
         let mut left = keys::candidates();
@@ -74,8 +74,9 @@ impl BodyStore {
     }
 }
 
-/// Deletes the body if it has no reference; returns whether it did. Then removes it from the candidates,
-/// unless its record is `Corrupt`. Its object is kept for `delay`.
+/// Deletes the body if it has no reference, and returns whether it was deleted. In either case the body stops
+/// being a candidate, unless its record is `Corrupt`. If a deleted body has an object of its own, that object
+/// is kept for `delay`.
 async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) -> Result<bool> {
     // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
     // meanwhile.

@@ -27,8 +27,8 @@ impl<'a> DeletionPass<'a> {
         Self { now, collected, refused: 0 }
     }
 
-    /// Returns whether several consecutive deletions have failed. The next one would then most likely only
-    /// run into the same timeout.
+    /// Returns whether several consecutive deletions have failed. The next deletion would then most likely
+    /// time out as well.
     pub(super) fn is_refused(&self) -> bool {
         self.refused >= REFUSED_IN_A_ROW
     }

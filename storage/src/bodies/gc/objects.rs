@@ -1,4 +1,4 @@
-//! Garbage collection of pending objects: deletes the objects of uploads that were never committed.
+//! Garbage collection of pending objects: deletes the objects that were uploaded but never committed.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -43,16 +43,16 @@ impl BodyStore {
                 });
                 tidied.extend(last.map(|last| (name, last)));
             }
-            // This step comes last because it writes, and a full disk accepts no write until objects are
-            // deleted.
+            // This step comes last because it writes to the database, and a full disk accepts no write until
+            // objects are deleted.
             self.index_unreferenced(&pending, pass.now).await?;
         }
         memory.tidied = tidied;
         Ok(())
     }
 
-    /// Processes one pending object. `last` is when the object was last deleted. Returns the value of `last`
-    /// for the next run, or `None` if it need not be remembered.
+    /// Processes one pending object. `last` is when deletion of the object was last requested. Returns the
+    /// value of `last` for the next run, or `None` if it need not be remembered.
     async fn process_pending(
         &self,
         (name, upload): (ObjectName, PendingObject),
@@ -103,8 +103,8 @@ impl BodyStore {
     }
 }
 
-/// Decodes a pending object from its key and record. Logs and skips one that is corrupt, so that it does not
-/// block the others.
+/// Decodes a pending object from its key and record. Logs and skips a corrupt record, so that it does not
+/// block the other objects.
 fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject)> {
     let read = ObjectName::of_key(key).and_then(|name| Ok((name, PendingObject::decode(value)?)));
     let told = |error: &Error| tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a pending object skipped");
@@ -112,8 +112,8 @@ fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject
 }
 
 /// Abandons an upload that has expired, and returns whether it did. If the object is a segment that already
-/// has its record, packing was interrupted just before its last step, and only the upload's record is
-/// removed.
+/// has its record, packing was interrupted just before its last step. In that case only the upload's record
+/// is removed.
 async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     if !is_uploading(tx, name).await? {
         return Ok(false);
@@ -123,7 +123,7 @@ async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool>
     {
         tx.clear(name.key());
         tx.clear(keys::multipart(name));
-        // Makes garbage collection check how much of the segment is live.
+        // Makes garbage collection check how much live data the segment contains.
         tx.add(keys::garbage_octets(segment), 1);
         return Ok(false);
     }
@@ -133,8 +133,8 @@ async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool>
     Ok(true)
 }
 
-/// Deletes the pieces of a long body that was never committed. `Corrupt` if the body was committed to this
-/// object after all, which then must not be deleted.
+/// Deletes the pieces of a long body that was never committed. Fails with `Corrupt` if the body's record
+/// points to this object after all. The object must then not be deleted.
 async fn delete_uncommitted(tx: &mut Transaction, name: ObjectName) -> Result<()> {
     let ObjectName::Body(id) = name else { return Ok(()) };
     match tx.get(&keys::body(id)).await? {

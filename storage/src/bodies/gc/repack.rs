@@ -1,5 +1,5 @@
-//! Garbage collection of segments: schedules those without live bodies for deletion, and repacks those that
-//! are less than half live.
+//! Garbage collection of segments: schedules segments without live bodies for deletion, and repacks segments
+//! in which less than half of the data is live.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -20,11 +20,11 @@ use crate::{Error, Result};
 
 /// What to do with a segment.
 enum SegmentLiveness {
-    /// Leave it alone: enough of it is live, or it is gone or still being packed.
+    /// Leave the segment alone: it has enough live data, no longer exists, or is still being packed.
     Nothing,
-    /// Nothing was live, and it is now scheduled for deletion.
+    /// The segment had no live bodies and is now scheduled for deletion.
     Doomed,
-    /// Repack it: only these bodies are live.
+    /// Repack the segment: only these bodies are live.
     Sparse(Vec<BodyId>),
 }
 
@@ -84,13 +84,14 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Measures how much of the segment is live. Schedules it for deletion if nothing is.
+    /// Measures the live data in the segment. Schedules the segment for deletion if it has none.
     async fn look(&self, segment: SegmentId) -> Result<SegmentLiveness> {
         let delay = self.inner.config.deletion_delay;
         self.inner.db.run(async |tx| look(tx, segment, delay).await).await
     }
 
-    /// Adds the live bodies of a segment to the draft, and writes each draft that becomes full.
+    /// Adds the live bodies of a segment to the draft of a new segment, and writes each draft that becomes
+    /// full.
     async fn copy_live_bodies(
         &self,
         segment: SegmentId,
@@ -130,8 +131,9 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Returns whether the octets can be decrypted, so that a read error never replaces good data. Bodies of
-    /// an erased domain count as intact: they cannot be decrypted, and nothing can be lost.
+    /// Returns whether the octets can be decrypted. This check keeps octets that were read incorrectly from
+    /// replacing good data. Bodies of an erased domain count as intact: they cannot be decrypted, and nothing
+    /// can be lost.
     async fn is_intact(&self, id: BodyId, record: &BodyRecord, sealed: &[u8]) -> Result<bool> {
         let checked = match self.stored(id, record.clone()).await {
             Ok(stored) => stored.check(sealed),
@@ -150,7 +152,8 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         tx.clear(keys::garbage_octets(segment));
         return Ok(SegmentLiveness::Nothing);
     };
-    // While the segment is pending, bodies may still be switched to it, so its live content is not known yet.
+    // While the segment is pending, more body records may still be changed to point to it, so its live
+    // content is not known yet.
     let name = ObjectName::Segment(segment);
     if tx.get(&name.key()).await?.is_some() {
         return Ok(SegmentLiveness::Nothing);

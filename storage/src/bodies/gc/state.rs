@@ -12,7 +12,7 @@ use crate::bodies::records::body::SegmentId;
 pub struct GcTotals {
     /// Bodies deleted because they had no reference left.
     pub bodies: u64,
-    /// Segments repacked because less than half of them was live.
+    /// Segments repacked because less than half of their data was live.
     pub rewritten: u64,
     /// Segments without live bodies, to be deleted after the deletion delay.
     pub pending_deletion: u64,
@@ -25,7 +25,7 @@ pub struct GcTotals {
 /// State kept from one run to the next. If it is lost in a restart, some work is repeated.
 #[derive(Default)]
 pub(in crate::bodies) struct GcState {
-    // When abandoned objects were last deleted, on the monotonic clock.
+    // When deletion of each abandoned object was last requested, on the monotonic clock.
     pub(super) tidied: HashMap<ObjectName, Instant>,
     // The stored garbage counter of each segment that needed no action. Such a segment is skipped until its
     // counter changes.

@@ -1,5 +1,5 @@
-//! Deletion of unreferenced objects. Backups of the metadata may need them for weeks, so they are indexed by
-//! time: a run reads only those whose deletion delay is over.
+//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks. They are
+//! therefore indexed by time, so that a run reads only the objects that are due for deletion.
 
 use std::time::Duration;
 
@@ -15,13 +15,14 @@ use crate::kv::{DataFormat, KeyRange, Transaction};
 use crate::types::Timestamp;
 use crate::{Error, Result};
 
-/// Time limit for one run; the remaining objects wait for the next run. Without it, reducing the deletion
-/// delay would make the objects of several weeks due at once, and delay all other garbage collection.
+/// Time limit for one run; the remaining objects wait for the next run. Reducing the deletion delay can make
+/// the objects of several weeks due at once. Without this limit, deleting them would hold up all other
+/// garbage collection.
 const LONGEST_RUN: Duration = Duration::from_secs(60);
 
 /// Records that an object has no references any more, and is to be kept for `delay`.
 ///
-/// While a node of the first release exists, the object is recorded in that release's format. Such a node
+/// While any node runs the first release, the object is recorded in that release's format. Such a node
 /// deletes the object one hour (or its own configured delay) after the recorded time, which may be much
 /// sooner than `delay`. The recorded time is therefore the end of `delay`, not the current time.
 pub(super) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, delay: Duration) -> Result<()> {
@@ -72,8 +73,7 @@ impl BodyStore {
     }
 
     /// Moves unreferenced objects from the pending objects to the index, unless they are already due. Does
-    /// nothing while a node of the first release exists, because such a node would not find them in the
-    /// index.
+    /// nothing while any node runs the first release, because such a node would not find them in the index.
     pub(super) async fn index_unreferenced(
         &self,
         pending: &[(ObjectName, PendingObject)],
@@ -95,7 +95,7 @@ impl BodyStore {
                 return Ok(());
             }
             for (name, since) in &unreferenced {
-                // Another node may have deleted it meanwhile.
+                // Another node may have deleted the object meanwhile.
                 if tx.get(&name.key()).await?.is_some() {
                     tx.clear(name.key());
                     // `schedule_deletion` may have recorded a time in the future.

@@ -1,4 +1,4 @@
-//! A bucket of an object storage service, or a folder that replaces it.
+//! A bucket of an object storage service, or a folder that is used in place of a bucket.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub struct Bucket {
     /// Prefix of every name; empty if the whole bucket belongs to the body store.
     pub(super) prefix: Path,
     pub(super) meter: Arc<RequestMetrics>,
-    /// `None` for a folder: its requests have no timeout.
+    /// `None` for a folder, where requests have no timeout.
     pub(super) remote: Option<RemoteBucket>,
     /// Display name of a folder that other nodes use too.
     pub(super) shared_folder: Option<String>,
@@ -27,7 +27,7 @@ pub struct Bucket {
 pub(super) struct RemoteBucket {
     /// Display name.
     pub(super) name: String,
-    /// Interface for multipart uploads by id, with which any node can abort an upload later.
+    /// Interface that addresses multipart uploads by id, so that any node can abort an upload later.
     pub(super) multipart: Arc<dyn MultipartStore>,
     /// Timeout of a request, not including the time allowed for transferring its data.
     pub(super) timeout: Duration,
@@ -36,7 +36,7 @@ pub(super) struct RemoteBucket {
 }
 
 impl Bucket {
-    /// A remote service. `limits` are the timeout and the number of concurrent requests.
+    /// Creates a bucket on a remote service. `limits` are the timeout and the number of concurrent requests.
     pub(super) fn remote<S>(
         store: S,
         prefix: Path,
@@ -52,12 +52,13 @@ impl Bucket {
         Self { store, prefix, meter, remote: Some(remote), shared_folder: None }
     }
 
-    /// A folder that other nodes use too, with its display name. It gets the cluster's ownership marker.
+    /// Creates a bucket from a folder that other nodes use too. `name` is its display name. The folder gets
+    /// the cluster's ownership marker.
     pub fn shared_folder(folder: Arc<dyn ObjectStore>, name: String) -> Self {
         Self { shared_folder: Some(name), ..Self::from(folder) }
     }
 
-    /// Returns whether other nodes or clusters can reach it. It then needs an ownership marker.
+    /// Returns whether other nodes or clusters can reach the bucket. Such a bucket needs an ownership marker.
     pub(crate) fn is_shared(&self) -> bool {
         self.remote.is_some() || self.shared_folder.is_some()
     }
@@ -70,7 +71,7 @@ impl Bucket {
         }
     }
 
-    /// Returns the request counters since the bucket was opened. Folders count nothing.
+    /// Returns the request counters since the bucket was opened. Requests to a folder are not counted.
     pub fn meter(&self) -> &Arc<RequestMetrics> {
         &self.meter
     }

@@ -1,5 +1,5 @@
-//! Tests that a bucket has the required features before the first body is written there. The test uses
-//! separate objects. Conditional writes are tested and reported, but not required.
+//! Tests that a bucket has the required features before the first body is written there. The test writes
+//! objects of its own. Conditional writes are tested and reported, but not required.
 
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -16,15 +16,15 @@ use crate::{Error, Result};
 
 /// Folder of the test objects.
 const FOLDER: &str = "check";
-/// Length of the parts in the test: the minimum of S3.
+/// Length of the parts in the test: the minimum that S3 allows.
 const PART_OCTETS: usize = 5 << 20;
 
 /// Result of a create-only write to an existing object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConditionalPut {
-    /// It fails, as it should.
+    /// The write fails, as it should.
     Honoured,
-    /// It overwrites the object.
+    /// The write overwrites the object.
     Ignored,
     /// The service does not support such writes.
     Refused,
@@ -35,7 +35,7 @@ pub enum ConditionalPut {
 pub struct BucketReport {
     /// Display name of the bucket.
     pub bucket: String,
-    /// For information only.
+    /// How the service handles create-only writes. Nothing depends on this result.
     pub conditional_put: ConditionalPut,
 }
 
@@ -174,7 +174,8 @@ impl CapabilityTest<'_> {
         match self.objects.retried(0, create).await {
             Ok(_) => Ok(ConditionalPut::Ignored),
             Err(E::AlreadyExists { .. } | E::Precondition { .. }) => Ok(ConditionalPut::Honoured),
-            // For example, status 501. Any answer is acceptable, since nothing depends on conditional writes.
+            // The service may answer with status 501, for example. Any answer is acceptable, since nothing
+            // depends on conditional writes.
             Err(_) => Ok(ConditionalPut::Refused),
         }
     }
@@ -187,7 +188,8 @@ impl CapabilityTest<'_> {
         Ok(())
     }
 
-    /// Deletes the objects of this test, and those that interrupted tests left more than a day ago.
+    /// Deletes the objects of this test, and any objects that are left over from interrupted tests and are
+    /// more than a day old.
     async fn tidy(&self) {
         let now = Timestamp::now().as_millis();
         let all = self.objects.at(&Path::from(FOLDER));

@@ -1,6 +1,6 @@
-//! Circuit breaker for the object store, with one circuit for reads and one for writes: a bucket that is full
-//! or read-only stays readable. While a circuit is open, interactive callers fail at once, except for one
-//! probe per interval. Tasks that wait for the object store are woken by the first answer to any request.
+//! Circuit breaker for the object store, with one circuit for reads and one for writes, because a bucket that
+//! is full or read-only stays readable. While a circuit is open, interactive callers fail at once, except for
+//! one probe per interval. Tasks that wait for the object store are woken by the first answer to any request.
 
 use std::time::Duration;
 
@@ -19,9 +19,9 @@ pub(super) struct CircuitBreaker(watch::Sender<Circuits>);
 
 #[derive(Default)]
 struct Circuits {
-    // Reads. Closed by any answer.
+    // Circuit for reads. Any answer from the object store closes it.
     silence: Circuit,
-    // Writes. Closed by a successful write.
+    // Circuit for writes. A successful write closes it.
     refusal: Circuit,
 }
 
@@ -33,7 +33,7 @@ struct Circuit {
     failures: u64,
 }
 
-/// Number of failed requests at a certain moment.
+/// Counts of failed reads and failed writes at a certain moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Failures {
     reads: u64,
@@ -48,7 +48,7 @@ impl CircuitBreaker {
 
     /// Records a successful write.
     pub(super) fn write_succeeded(&self) {
-        // `|` instead of `||`: both circuits must close.
+        // `|` is used instead of `||` because both circuits must close.
         self.0.send_if_modified(|seen| seen.silence.ends() | seen.refusal.ends());
     }
 
@@ -62,12 +62,12 @@ impl CircuitBreaker {
         self.0.send_modify(|seen| seen.refusal.begins(now));
     }
 
-    /// Returns whether reads fail.
+    /// Returns whether reads are currently failing.
     pub(super) fn is_silent(&self) -> bool {
         self.0.borrow().silence.until.is_some()
     }
 
-    /// Returns whether reads fail, or writes failed recently.
+    /// Returns whether reads are currently failing, or a write has failed recently.
     pub(super) fn is_away(&self, now: Instant) -> bool {
         let seen = self.0.borrow();
         seen.silence.until.is_some()
@@ -79,7 +79,8 @@ impl CircuitBreaker {
         self.0.borrow().failures()
     }
 
-    /// Waits until the requests (reads or writes) that failed after `known` was taken succeed again.
+    /// Waits until the object store has recovered from a failure that is not counted in `known`. That is the
+    /// case when reads or writes have failed since `known` was taken, and their circuit has closed again.
     pub(super) async fn is_back_after(&self, known: Failures) {
         let is_back = |seen: &Circuits| {
             let Failures { reads, writes } = seen.failures();
@@ -104,7 +105,8 @@ impl CircuitBreaker {
         let mut may = true;
         self.0.send_if_modified(|seen| {
             may = lets_through(seen);
-            // Waiting tasks are not woken, since at most the time of the next probe has changed.
+            // Waiting tasks are not woken, since nothing has changed except perhaps the time of the next
+            // probe.
             false
         });
         may

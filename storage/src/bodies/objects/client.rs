@@ -1,6 +1,6 @@
 //! Requests to the object store: each has a timeout, is retried after faults until the retry timeout, and
-//! counts towards a limit of concurrent requests. Correctness never rests on conditional requests, since
-//! names are unique.
+//! counts towards a limit of concurrent requests. Object names are unique, so correctness never depends on
+//! conditional requests.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) const BACKOFF: Backoff =
 /// Slowest transfer that a timeout allows for, in octets per second.
 const MIN_OCTETS_PER_SECOND: u64 = 1 << 20;
 
-/// The object store, with retries.
+/// Client of the object store that retries failed requests.
 pub(crate) struct ObjectClient {
     pub(super) bucket: Bucket,
     pub(super) patience: Duration,
@@ -60,7 +60,8 @@ impl ObjectClient {
         self.presence.is_away(Instant::now())
     }
 
-    /// Returns whether the upload of a long body may be tried now. Otherwise it is stored in the metadata.
+    /// Returns whether the upload of a long body may be tried now. If not, the body is stored in the
+    /// metadata.
     pub(crate) fn allows_write(&self) -> bool {
         self.presence.may_write(Instant::now())
     }
@@ -70,8 +71,8 @@ impl ObjectClient {
         self.presence.failures()
     }
 
-    /// Waits until the requests (reads or writes) that failed after `known` was taken succeed again, for any
-    /// caller.
+    /// Waits until the object store has recovered from a failure that is not counted in `known`. The
+    /// successful request that shows the recovery may come from any caller.
     pub(crate) async fn is_back_after(&self, known: Failures) {
         self.presence.is_back_after(known).await;
     }
@@ -122,7 +123,7 @@ impl ObjectClient {
         outcome
     }
 
-    /// Records in the circuit breaker that a read failed after all retries.
+    /// Updates the circuit breaker if the read failed after all retries.
     pub(super) fn record_read<T>(&self, outcome: &object_store::Result<T>) {
         if outcome.as_ref().is_err_and(is_retryable) {
             self.presence.read_failed(Instant::now());
@@ -148,7 +149,7 @@ impl ObjectClient {
     /// Reads several ranges of an object, in ascending order.
     pub(crate) async fn get_ranges(&self, name: ObjectName, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
         if self.bucket.remote.is_some() {
-            // Each range gets its own request, so that a fault repeats only that range.
+            // Each range gets its own request, so that after a fault only that range is read again.
             let get = |range: Range<u64>| self.get(name, range);
             return coalesce_ranges(ranges, get, REMOTE_GAP_OCTETS).await;
         }
@@ -189,7 +190,8 @@ impl ObjectClient {
         self.ensure_owned().await?;
         self.ensure_mounted().await?;
         let was_there = self.delete_at(&self.at(&name.path())).await.map_err(into_storage_error)?;
-        // A folder may have lost its mount, and "not found" may mean that the whole bucket is missing.
+        // Check the marker afterwards, because a folder may have been unmounted, and because "not found" may
+        // mean that the whole bucket is missing.
         if was_there { self.ensure_mounted().await } else { self.ensure_marked().await }
     }
 
@@ -202,9 +204,9 @@ impl ObjectClient {
         }
     }
 
-    /// Retries a request after faults, with jittered backoff, until the retry timeout plus the time that
-    /// transferring `octets` may take. While the object store is unavailable it makes only one attempt, which
-    /// shows whether the store has recovered.
+    /// Retries a request after faults, with jittered backoff, for as long as the retry timeout plus the time
+    /// allowed for transferring `octets`. While the object store is unavailable it makes only one attempt,
+    /// which shows whether the store has recovered.
     pub(super) async fn retried<T, F>(&self, octets: u64, request: impl Fn() -> F) -> object_store::Result<T>
     where
         F: Future<Output = object_store::Result<T>>,
@@ -272,7 +274,7 @@ impl ObjectClient {
     }
 }
 
-/// Returns the time that transferring `octets` may take.
+/// Returns the time allowed for transferring `octets`.
 fn time_of(octets: u64) -> Duration {
     Duration::from_millis(octets * 1000 / MIN_OCTETS_PER_SECOND)
 }

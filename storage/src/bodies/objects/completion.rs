@@ -1,5 +1,5 @@
 //! Completes a multipart upload. A service may need minutes to join the parts, but a lost request must be
-//! repeated soon. The request is therefore sent again without cancelling the earlier ones, and between
+//! repeated soon. The request is therefore sent again without cancelling the earlier requests. Between
 //! requests the client checks whether the object exists.
 
 use std::time::Duration;
@@ -19,12 +19,12 @@ use crate::types::Backoff;
 const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Longest time without an answer before the request is sent again.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// How long an object may still be invisible after the service has started to report its upload as unknown.
+/// How long to wait for the object to appear once the service reports the upload as unknown.
 const JOINING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delays between checks for the object during [`JOINING_TIMEOUT`].
 const JOINING_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
-/// An upload with all its parts.
+/// An upload for which all parts have been sent.
 pub(super) struct Completion<'a> {
     pub(super) objects: &'a ObjectClient,
     pub(super) store: &'a dyn MultipartStore,

@@ -34,7 +34,7 @@ pub struct BucketConfig {
     pub kind: BucketKind,
     /// Name of the bucket; on Azure, of the container.
     pub bucket: String,
-    /// Prefix of every object's name, such as `mail/eu`. May be empty.
+    /// Prefix of every object name, such as `mail/eu`. May be empty.
     pub prefix: String,
     /// Region for which requests are signed (S3 only).
     pub region: Option<String>,
@@ -54,7 +54,7 @@ pub struct BucketConfig {
     pub proxy: Option<String>,
     /// Timeout for connecting.
     pub connect_timeout: Duration,
-    /// Timeout of a request, plus a second for each MiB.
+    /// Timeout of a request. One second is added for each MiB that is transferred.
     pub timeout: Duration,
     /// Maximum number of concurrent requests.
     pub requests: usize,

@@ -1,4 +1,5 @@
-//! Creates a bucket from its settings, without a request to the service. Errors name the setting.
+//! Creates a bucket from its settings, without sending a request to the service. Errors name the invalid
+//! setting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use super::service_url;
 use crate::{Error, Result};
 
 impl BucketConfig {
-    /// Returns the name and the problem of the first invalid setting, as far as that can be checked without a
-    /// request to the service.
+    /// Returns the name of the first invalid setting, and what is wrong with it. Finds only the problems that
+    /// can be detected without a request to the service.
     pub fn first_error(&self) -> Option<(&'static str, String)> {
         let scheme = self.endpoint.as_ref().map(|endpoint| endpoint.split_once("://"));
         let at_endpoint = match scheme {
@@ -50,7 +51,7 @@ impl BucketConfig {
 const LONGEST_REQUEST: Duration = Duration::from_secs(15 * 60);
 
 impl Bucket {
-    /// Creates a bucket from these settings. `Invalid` if a setting is wrong; the error names it.
+    /// Creates a bucket from these settings. `Invalid` if a setting is wrong; the error names that setting.
     pub fn connect(config: &BucketConfig) -> Result<Self> {
         if let Some((setting, what)) = config.first_error() {
             return Err(Error::Invalid(format!("{setting}: {what}").into()));
@@ -127,7 +128,8 @@ fn s3(config: &BucketConfig) -> Result<AmazonS3Builder> {
         .with_virtual_hosted_style_request(!config.path_style)
         .with_client_options(client(config)?)
         .with_retry(no_retries())
-        // Not every service supports bulk deletion, and objects are deleted one at a time.
+        // Not every service supports bulk deletion. It is not needed, because objects are deleted one at a
+        // time.
         .with_disable_bulk_delete(true)
         .with_disable_tagging(true);
     if let Some(endpoint) = &config.endpoint {

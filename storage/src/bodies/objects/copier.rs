@@ -1,6 +1,6 @@
-//! Copies immutable objects from one bucket to another: in parts, at a limited rate, and verified by reading
-//! the copy back. Migration and backup use it. The caller selects the objects and records which ones were
-//! copied.
+//! Copies immutable objects from one bucket to another, in parts and at a limited rate, and verifies each
+//! copy by reading it back. Migration and backup use this module. The caller selects the objects and records
+//! which ones were copied.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::transfer_rate::TransferRate;
 use crate::limits::MIGRATION_PART_OCTETS;
 use crate::{Error, Result};
 
-/// The bucket that an error of a copy concerns.
+/// The bucket in which a copy failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopySide {
     /// The bucket from which objects are read.
@@ -23,7 +23,7 @@ pub(crate) enum CopySide {
     Target,
 }
 
-/// An error with the bucket that it concerns.
+/// Result of a copy. An error includes the bucket in which it occurred.
 pub(crate) type CopyResult<T> = Result<T, (CopySide, Error)>;
 
 /// Copies objects between two buckets.
@@ -32,14 +32,14 @@ pub(crate) struct ObjectCopier {
     pub(crate) target: Arc<ObjectClient>,
     /// Longest object that is copied with one request, in octets. Only longer ones need a multipart upload.
     pub(crate) whole_octets: u64,
-    /// Limits what is read and written.
+    /// Limits the rate of reading and writing.
     pub(crate) rate: TransferRate,
 }
 
 impl ObjectCopier {
-    /// Copies an object of `octets` and reads the copy back. Returns the hash of its content. Fails with
-    /// `NotFound` on the source side if the object was deleted since it was listed; `Corrupt` if the copy
-    /// differs. `record_upload` stores the id of a multipart upload, so that a later run can abort it.
+    /// Copies an object of length `octets` and reads the copy back. Returns the hash of its content. Fails
+    /// with `NotFound` on the source side if the object was deleted since it was listed; `Corrupt` if the
+    /// copy differs. `record_upload` stores the id of a multipart upload, so that a later run can abort it.
     pub(crate) async fn copy<F: Future<Output = Result<()>>>(
         &self,
         name: ObjectName,
@@ -86,7 +86,7 @@ impl ObjectCopier {
         Ok(hasher.finalize())
     }
 
-    /// Returns the hash of an object's content. `Corrupt` if it does not have this length.
+    /// Returns the hash of an object's content. `Corrupt` if the object does not have the expected length.
     pub(crate) async fn hash(
         &self,
         side: CopySide,

@@ -14,13 +14,13 @@ use tokio::time::Instant;
 use crate::types::Secret;
 use crate::{Error, Result};
 
-/// How long a file's content is used before it is read again, and thus how long the old key is used after a
-/// rotation.
+/// How long the content of a credentials file is used before the file is read again, and thus how long the
+/// old key is used after a rotation.
 const READ_EVERY: Duration = Duration::from_secs(60);
-/// Longest file of credentials.
+/// Maximum size of a credentials file.
 const FILE_OCTETS: u64 = 64 * 1024;
 
-/// Secrets by name, in lower case.
+/// Secrets by their lower-case names.
 pub(super) type Secrets = HashMap<String, Secret<String>>;
 
 /// Returns the values of these environment variables, skipping any that are not set.
@@ -29,8 +29,8 @@ pub(super) fn from_env(names: &[&str]) -> Secrets {
     names.iter().filter_map(named).collect()
 }
 
-/// Parses a file with lines of `name = value`, outside of sections or in `[default]`. Both the format of
-/// AWS's tools and a plain list of variables work.
+/// Parses the `name = value` lines of a file that are outside any section or in the section `[default]`. Both
+/// the format of AWS's tools and a plain list of variables work.
 pub(super) fn from_file(path: &Path) -> Result<Secrets> {
     let wrong = |what: String| Error::Invalid(format!("{}: {what}", path.display()).into());
     let length = std::fs::metadata(path).map_err(|error| wrong(error.to_string()))?.len();

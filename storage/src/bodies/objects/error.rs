@@ -42,8 +42,8 @@ pub(super) fn is_retryable(error: &E) -> bool {
 }
 
 /// If the service rejects every request because of a wrong setting, returns what the operator has to change.
-/// The status cannot show this, because most services also answer 400 to some requests that succeed when they
-/// are repeated.
+/// The HTTP status alone cannot identify this case, because most services also answer 400 to some requests
+/// that succeed when they are repeated.
 pub(super) fn rejected_setting(error: &E) -> Option<String> {
     /// S3's error codes for a wrong region. AWS may also answer with a redirect that has no location.
     const REGION: [&str; 4] = [
@@ -95,9 +95,9 @@ pub(super) fn into_storage_error(error: E) -> Error {
     }
 }
 
-/// Converts the error of a write. On a write, "not found" never refers to the object: it refers to the bucket
-/// or the upload, or comes from a proxy in front of a service that is starting. It is therefore treated as
-/// temporary.
+/// Converts the error of a write. On a write, "not found" never refers to the object. It refers to the bucket
+/// or the upload, or comes from a proxy in front of a service that is starting. That error is therefore
+/// treated as temporary.
 pub(super) fn sorted_write(error: E) -> Error {
     match error {
         E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),
@@ -105,7 +105,7 @@ pub(super) fn sorted_write(error: E) -> Error {
     }
 }
 
-/// Returns the error in one line of limited length: some services answer with pages of XML.
+/// Returns the error in one line of limited length, because some services answer with pages of XML.
 pub(super) fn in_one_line(error: &E) -> String {
     const CHARACTERS: usize = 400;
     let words: Vec<String> = error.to_string().split_whitespace().map(str::to_owned).collect();

@@ -1,4 +1,5 @@
-//! Owner that the metadata expects a bucket to have, and the cached result of comparing it with the marker.
+//! The owner that a bucket should have according to the metadata, and the cached result of comparing that
+//! owner with the bucket's ownership marker.
 
 use std::fmt;
 use std::str::FromStr;
@@ -34,7 +35,7 @@ impl FromStr for BucketOwnerId {
     }
 }
 
-/// Owner that the metadata expects a bucket to have.
+/// The owner that a bucket should have according to the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ExpectedOwner {
     pub(crate) cluster: BucketOwnerId,
@@ -62,7 +63,7 @@ impl ExpectedOwner {
 
 /// Reads the expected owner. The first call creates the id.
 ///
-/// `new` is the id for a store that has none yet; `None` for a random one.
+/// `new` is the id for a store that has none yet. With `None`, a random id is generated.
 pub(crate) async fn claim(db: &Database, new: Option<[u8; 16]>) -> Result<ExpectedOwner> {
     let run = db.run_idempotent(async |tx| {
         if let Some(claim) = ExpectedOwner::known(tx).await? {
@@ -99,7 +100,8 @@ pub(crate) async fn set_owner(db: &Database, cluster: BucketOwnerId) -> Result<(
     run.await
 }
 
-/// How long a bucket stays rejected before its marker is read again: an operator may have fixed the cause.
+/// How long a bucket stays rejected before its marker is read again. An operator may have fixed the cause by
+/// then.
 const REFUSED_FOR: Duration = Duration::from_secs(10);
 
 /// Cached result of checking the marker.
@@ -107,7 +109,8 @@ pub(super) struct OwnershipCheck {
     pub(super) claim: Option<ExpectedOwner>,
     pub(super) state: Mutex<State>,
     pub(super) looking: tokio::sync::Mutex<()>,
-    // When the marker was last read because an object to be deleted was missing.
+    // When the marker was last read to check that the bucket still exists. That check is made when an object
+    // to be deleted is missing.
     pub(super) seen: Mutex<Option<Instant>>,
 }
 
@@ -121,7 +124,7 @@ pub(super) enum State {
 }
 
 impl OwnershipCheck {
-    /// If no owner is expected, every bucket is accepted.
+    /// Creates a check. If no owner is expected, every bucket is accepted.
     pub(super) fn new(claim: Option<ExpectedOwner>) -> Self {
         let state = if claim.is_some() { State::Unknown } else { State::Ours };
         Self {

@@ -13,9 +13,9 @@ use super::error::sorted_write;
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// How long requests are retried. A node that starts or stops waits for them.
+/// How long requests are retried. A node that starts or stops waits for these requests.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
-/// Start of the object. The generation follows.
+/// Start of the object's content. The generation follows.
 const START: &str = "sterna generation ";
 
 impl Bucket {

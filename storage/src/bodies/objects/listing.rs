@@ -13,7 +13,8 @@ use crate::Result;
 use crate::types::Backoff;
 
 impl ObjectClient {
-    /// Lists all objects of a folder with their lengths. After a fault, continues with those that are left.
+    /// Lists all objects of a folder with their lengths. After a fault, continues with the objects that have
+    /// not been returned yet.
     pub(crate) fn list(&self, folder: &str) -> BoxStream<'_, Result<(Path, u64)>> {
         let listed = match self.bucket.remote {
             Some(_) => Listed::UpTo(None),
@@ -36,7 +37,7 @@ impl ObjectClient {
 enum Listed {
     /// All objects up to this name. This suffices for services, which list objects in name order.
     UpTo(Option<Path>),
-    /// Each name, since a folder lists its files in any order.
+    /// The name of each returned object. A folder needs this, because it lists its files in any order.
     Names(HashSet<Path>),
 }
 
@@ -60,7 +61,7 @@ struct Listing<'a> {
     listed: Listed,
     has_begun: bool,
     pages: Option<BoxStream<'static, object_store::Result<object_store::ObjectMeta>>>,
-    // End of the retries, counted from the first of several consecutive faults.
+    // Deadline for retries, counted from the first of several consecutive faults.
     patient_until: Option<Instant>,
     backoff: Backoff,
 }

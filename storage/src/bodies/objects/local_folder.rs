@@ -1,6 +1,6 @@
 //! A local folder as an object store, in which writes and deletions are durable when they return. The
-//! `object_store` crate syncs only writes: an object that it deletes may reappear after a power loss, when no
-//! record names it any more.
+//! `object_store` crate syncs only writes: an object that it deletes may reappear after a power loss,
+//! although no record names it any more.
 
 use std::fmt;
 use std::fs::DirEntry;
@@ -35,7 +35,7 @@ pub(crate) async fn open(path: &FilePath) -> crate::Result<Arc<dyn ObjectStore>>
     let path = path.to_owned();
     let made = tokio::task::spawn_blocking(move || {
         // Creates and syncs the subfolders now, so that no later write depends on a folder that a power loss
-        // removes.
+        // could remove.
         durable_fs::create_folder(&path)?;
         for name in ObjectName::FOLDERS {
             durable_fs::create_folder(&path.join(name))?;
@@ -48,9 +48,9 @@ pub(crate) async fn open(path: &FilePath) -> crate::Result<Arc<dyn ObjectStore>>
     Ok(Arc::new(made?))
 }
 
-/// Removes partial files of interrupted writes. The crate gives files a temporary name (`…#1`) until they are
-/// complete, and does not list those. Files younger than a day are kept, since another process may still be
-/// writing them.
+/// Removes partial files of interrupted writes. The `object_store` crate gives files a temporary name (`…#1`)
+/// until they are complete, and does not list files with such names. Files younger than a day are kept, since
+/// another process may still be writing them.
 fn remove_partial_files(folder: &FilePath) -> std::io::Result<()> {
     for file in std::fs::read_dir(folder)? {
         let file = file?;
@@ -63,7 +63,7 @@ fn remove_partial_files(folder: &FilePath) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Removes a file that is old enough. It may be gone because its writer has renamed it.
+/// Removes a file if it is old enough. The file may already be gone, because its writer may have renamed it.
 fn remove_old(file: &DirEntry) -> std::io::Result<()> {
     let removed = file.metadata().and_then(|metadata| {
         let is_old = metadata.modified()?.elapsed().is_ok_and(|age| age > ABANDONED_OBJECT_CLEANUP);

@@ -1,5 +1,5 @@
 //! Counts requests to the object store where they leave the process: every attempt, every page of a listing
-//! and every part. Computes what they cost.
+//! and every part. Also computes what the requests cost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,10 +15,10 @@ use tracing::Instrument;
 use super::error::RangeNotSatisfiable;
 use crate::spans::span;
 
-/// Purpose of a request, as object stores charge for it.
+/// Kind of a request, in the categories by which object stores charge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RequestKind {
-    /// Writes an object whole.
+    /// Writes a whole object.
     Put,
     /// Uploads a part.
     Part,
@@ -170,7 +170,8 @@ struct Metered {
 impl HttpService for Metered {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let answer = self.meter.counted(&self.inner, request).await?;
-        // Distinguishes an object that is too short from a fault of the service.
+        // Report status 416 as an error of its own, so that an object that is too short is not mistaken for a
+        // fault of the service.
         if answer.status().as_u16() == 416 {
             return Err(HttpError::new(HttpErrorKind::Unknown, RangeNotSatisfiable));
         }

@@ -1,9 +1,9 @@
 //! Client of the object store.
 //!
-//! Reading order: `ObjectName` (what is stored), `Bucket` (where), `BucketConfig` and credentials (how a
-//! bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and errors, listings,
-//! multipart uploads, objects named by their callers, the copier between buckets, the check of a bucket's owner
-//! and of its features, request metrics; the local folder that can replace a bucket.
+//! Reading order: `ObjectName` (what is stored), `Bucket` (where it is stored), `BucketConfig` and
+//! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
+//! errors, listings, multipart uploads, objects named by their callers, the copier between buckets, the check
+//! of a bucket's owner and of its features, request metrics; the local folder that can replace a bucket.
 
 mod bucket;
 mod capabilities;

@@ -1,6 +1,6 @@
-//! Multipart upload of one object, one part at a time. Services keep the parts of an unfinished upload,
-//! invisibly, and charge for them. Callers therefore get the upload's id, with which any node can abort the
-//! upload.
+//! Multipart upload of one object, one part at a time. Services keep the parts of an unfinished upload and
+//! charge for them, although the parts appear in no object listing. Callers therefore get the upload's id,
+//! with which any node can abort the upload.
 
 use std::sync::Arc;
 
@@ -27,9 +27,10 @@ pub(crate) struct MultipartWrite {
 }
 
 enum Handle {
-    /// Identified by its id, which any process can use.
+    /// The upload is identified by its id, which any process can use.
     ById { store: Arc<dyn MultipartStore>, id: String, next: usize, sent: Vec<PartId> },
-    /// Identified only by this handle. Its store removes what remains of it.
+    /// The upload is identified only by this handle. The local store removes the leftovers of an unfinished
+    /// upload by itself.
     Local(Box<dyn MultipartUpload>),
 }
 
@@ -50,7 +51,8 @@ impl ObjectClient {
         Ok(MultipartWrite { objects: self.clone(), path, octets: 0, handle })
     }
 
-    /// Aborts an upload of another process or of an earlier run. Succeeds if there is none.
+    /// Aborts an upload that another process or an earlier run has started. Succeeds if there is no such
+    /// upload.
     pub(crate) async fn abort_parts(&self, name: ObjectName, id: &[u8]) -> Result<()> {
         let Some(remote) = &self.bucket.remote else { return Ok(()) };
         self.ensure_owned().await?;
@@ -68,7 +70,7 @@ impl ObjectClient {
     }
 }
 
-/// An upload that was created, but its id has not reached the writer yet. If the writer has timed out
+/// Guards an upload from its creation until its id has reached the writer. If the writer has timed out
 /// meanwhile, this guard aborts the upload, since nothing else knows the id.
 struct UnclaimedUpload {
     store: Arc<dyn MultipartStore>,
@@ -89,7 +91,7 @@ impl Drop for UnclaimedUpload {
     }
 }
 
-/// Creates an upload. If the caller stops waiting, it is aborted as soon as its id arrives.
+/// Creates an upload. If the caller stops waiting, the upload is aborted as soon as its id arrives.
 async fn create(store: Arc<dyn MultipartStore>, path: Path) -> object_store::Result<String> {
     let creating = tokio::spawn(async move {
         let id = store.create_multipart(&path).await?;
@@ -105,7 +107,8 @@ fn is_unknown_upload(error: &object_store::Error) -> bool {
 }
 
 impl MultipartWrite {
-    /// Returns the id by which any process can abort the upload; `None` if that is never needed.
+    /// Returns the id by which any process can abort the upload; `None` for an upload to a folder, which
+    /// never has to be aborted that way.
     pub(crate) fn id(&self) -> Option<&[u8]> {
         match &self.handle {
             Handle::ById { id, .. } => Some(id.as_bytes()),
@@ -164,7 +167,7 @@ impl MultipartWrite {
         }
     }
 
-    /// Aborts the upload. If that fails, garbage collection does it.
+    /// Aborts the upload. If that fails, garbage collection aborts it later.
     pub(crate) async fn abort(mut self) {
         let aborted = match &mut self.handle {
             Handle::ById { store, id, .. } => {

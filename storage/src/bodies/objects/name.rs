@@ -1,5 +1,5 @@
-//! Names of objects, and the keys of pending ones. Each name is unique and written once, so nothing depends
-//! on the order of writes.
+//! Names of objects, and the keys that record pending objects. Each name is unique and written once, so
+//! nothing depends on the order of writes.
 
 use bytes::Bytes;
 use object_store::path::Path;
@@ -22,7 +22,7 @@ pub(crate) enum ObjectName {
 }
 
 impl ObjectName {
-    /// Folders of the three kinds, in the order of the variants.
+    /// Folders for the three kinds of object, in the order of the variants.
     pub(crate) const FOLDERS: [&'static str; 3] = ["bodies", "segments", "keys"];
 
     /// Returns the path in the object store.
@@ -35,7 +35,7 @@ impl ObjectName {
         Path::from_iter([Self::FOLDERS[folder], name.as_str()])
     }
 
-    /// Parses a listed path; `None` if the body store did not write it.
+    /// Parses a listed path; `None` if the body store did not write that object.
     pub(crate) fn from_path(path: &Path) -> Option<Self> {
         let (folder, name) = path.as_ref().split_once('/')?;
         let id = u128::from_str_radix(name, 16).ok()?;
@@ -61,7 +61,7 @@ impl ObjectName {
         }
     }
 
-    /// All pending objects.
+    /// Returns the key range of all pending objects.
     pub(crate) fn keys() -> KeyRange {
         KeyRange::prefix(&[subspace::UPLOAD])
     }

@@ -22,7 +22,7 @@ impl ObjectClient {
         self.read_named(name).await.map_err(into_storage_error)
     }
 
-    /// Reads an object without a check of the bucket's owner.
+    /// Reads an object without checking the bucket's owner.
     pub(super) async fn read_named(&self, name: &Path) -> object_store::Result<Bytes> {
         let path = self.at(name);
         let read = self.retried(0, || async { self.store().get(&path).await?.bytes().await }).await;

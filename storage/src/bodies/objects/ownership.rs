@@ -1,8 +1,8 @@
-//! Checks the owner of a bucket by a marker: an object that names the cluster. Nothing else is read or
-//! written before that check, so that two clusters never share a bucket by mistake. Once a cluster has marked
-//! a bucket, it rejects any bucket without that marker, so that all nodes use the same bucket. A shared
-//! folder can lose its mount at any time, so its marker is checked before and after each write. If an object
-//! to be deleted is missing, the marker shows whether the whole bucket is missing.
+//! Checks the owner of a bucket by reading the ownership marker, an object that names the cluster. Nothing
+//! else is read or written before that check, so that two clusters never share a bucket by mistake. Once a
+//! cluster has marked a bucket, it rejects any bucket without that marker, so that all nodes use the same
+//! bucket. A shared folder can be unmounted at any time, so its marker is checked before and after each
+//! write. If an object to be deleted is missing, the marker shows whether the whole bucket is missing.
 
 use std::time::Duration;
 
@@ -19,14 +19,15 @@ use crate::{Error, Result};
 
 /// Name of the marker object.
 const NAME: &str = "cluster";
-/// Start of its content. The cluster's id follows.
+/// Start of the marker's content. The cluster's id follows.
 const START: &str = "sterna cluster ";
-/// How long a check of the marker is valid for deletions of missing objects, which come in large numbers.
+/// How long one check of the marker is reused when objects to be deleted are missing. Such deletions come in
+/// large numbers.
 const SEEN_FOR: Duration = Duration::from_secs(1);
 
 impl ObjectClient {
-    /// Fails with `Unavailable` unless the bucket belongs to this cluster. Reads the marker if that is not
-    /// known yet.
+    /// Fails with `Unavailable` unless the bucket belongs to this cluster. Reads the marker if the owner is
+    /// not known yet.
     pub(super) async fn ensure_owned(&self) -> Result<()> {
         if let Some(known) = self.guard.known() {
             return known;
@@ -55,14 +56,14 @@ impl ObjectClient {
         self.ensure_owned().await
     }
 
-    /// Fails with `Unavailable` if a shared folder has lost its marker. Files written there now would be
-    /// hidden once the folder is mounted again.
+    /// Fails with `Unavailable` if a shared folder has lost its marker. The folder is then probably not
+    /// mounted, and files written there now would be hidden once the folder is mounted again.
     pub(super) async fn ensure_mounted(&self) -> Result<()> {
         if self.bucket.shared_folder.is_some() { self.bears_mark().await } else { Ok(()) }
     }
 
     /// Checks the marker after an object was not found. Fails with `Unavailable` if the marker is not found
-    /// either: then the whole bucket is missing, or a proxy is answering in its place.
+    /// either: then the whole bucket is missing, or a proxy is answering in place of the service.
     pub(super) async fn ensure_marked(&self) -> Result<()> {
         if self.guard.seen.lock().is_some_and(|seen| seen.elapsed() < SEEN_FOR) {
             return self.ensure_mounted().await;
@@ -114,8 +115,8 @@ impl ObjectClient {
             );
             return Err(Error::Invalid(text.into()));
         }
-        // Folders of early versions have no marker. An empty folder may be the mount point of a disk that is
-        // not mounted.
+        // Folders written by early versions have no marker, so a missing marker alone is no error. But if the
+        // folder also lacks the expected segments, it may be the mount point of a disk that is not mounted.
         if is_used && self.bucket.shared_folder.is_some() && self.holds_no_segment().await {
             let text = format!("{} contains no segments, but should: is it mounted?", self.bucket.name());
             return Err(Error::Unavailable(text.into()));
@@ -177,13 +178,14 @@ impl ObjectClient {
     }
 }
 
-/// Returns the owner's id as a marker names it; `None` if the object is not a marker.
+/// Returns the owner's id from the content of a marker; `None` if the object is not a marker.
 pub(super) fn owner_in(found: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(&found[..found.len().min(200)]);
     text.strip_prefix(START).map(|owner| owner.trim().to_owned())
 }
 
-/// Returns whether the bucket itself was not found, by the error codes of S3, Google Cloud Storage and Azure.
+/// Returns whether the bucket itself was not found, judging by the error codes of S3, Google Cloud Storage
+/// and Azure.
 fn is_bucket_missing(error: &E) -> bool {
     let text = error.to_string();
     text.contains("NoSuchBucket") || text.contains("ContainerNotFound")

@@ -1,5 +1,5 @@
-//! Reserves a bucket for a cluster that is being created. Its ownership marker shows later that the cluster
-//! exists, even if all nodes have lost their disks.
+//! Reserves a bucket for a cluster that is being created. The bucket's ownership marker later shows that the
+//! cluster exists, even if all nodes have lost their disks.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::expected_owner::{BucketOwnerId, ExpectedOwner};
 use super::ownership::owner_in;
 use crate::{Error, Result};
 
-/// How long requests are retried; the caller repeats the whole step.
+/// How long requests are retried. This can be short, because the caller repeats the whole step.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Bucket {

@@ -8,7 +8,7 @@ use url::Url;
 
 use super::config::{BucketConfig, BucketKind};
 
-/// Returns the name and the problem of the setting that makes the URLs of objects invalid.
+/// Returns the name of the setting that makes object URLs invalid, and what is wrong with it.
 pub(super) fn first_error(config: &BucketConfig) -> Option<(&'static str, String)> {
     if let Some(endpoint) = &config.endpoint
         && let Err(error) = parse(endpoint)
@@ -37,7 +37,7 @@ pub(super) fn first_error(config: &BucketConfig) -> Option<(&'static str, String
     })
 }
 
-/// Returns the URL of an object; `None` if the settings besides the endpoint cannot make it invalid.
+/// Returns a sample object URL. `None` if no setting other than the endpoint can make the URL invalid.
 fn object_url(config: &BucketConfig) -> Option<String> {
     let BucketConfig { bucket, region, account, .. } = config;
     let region = region.as_deref().unwrap_or_default();

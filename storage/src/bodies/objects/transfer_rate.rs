@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Maximum octets per second of all transfers that share it. Clones share the limit.
+/// A limit in octets per second for a group of transfers. Clones share the limit.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TransferRate {
     octets_per_second: Option<u64>,
@@ -15,7 +15,7 @@ pub(crate) struct TransferRate {
 }
 
 impl TransferRate {
-    /// `None`: no limit.
+    /// Creates a limit. `None` means unlimited.
     pub(crate) fn new(octets_per_second: Option<u64>) -> Self {
         Self { octets_per_second: octets_per_second.filter(|octets| *octets > 0), paid: Arc::default() }
     }

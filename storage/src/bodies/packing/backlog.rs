@@ -22,7 +22,7 @@ pub struct PackBacklog {
 }
 
 impl BodyStore {
-    /// Counts all staged bodies. Reads their whole index.
+    /// Counts all staged bodies. This reads the whole index of staged bodies.
     pub async fn pack_backlog(&self) -> Result<PackBacklog> {
         let (mut waiting, mut left) = (PackBacklog::default(), keys::all_staged());
         loop {
@@ -34,7 +34,7 @@ impl BodyStore {
         }
     }
 
-    /// Returns whether enough octets for a segment are staged, by any node.
+    /// Returns whether all nodes together have staged enough octets for a segment.
     pub(in crate::bodies) async fn is_enough_staged(&self) -> Result<bool> {
         self.is_staged(self.inner.config.segment_octets as u64).await
     }
@@ -73,7 +73,8 @@ impl BodyStore {
         Ok(found.into_iter().flatten().collect())
     }
 
-    /// Returns how many of these staged bodies fill a segment, by the sizes in their index.
+    /// Returns how many of these staged bodies fill a segment, according to the sizes in the index of staged
+    /// bodies.
     fn begun_within_a_segment(&self, staged: &[(Bytes, Bytes)]) -> usize {
         let mut octets = 0u64;
         let begun = staged.iter().take_while(|(_, value)| {
@@ -89,7 +90,7 @@ impl BodyStore {
         let (mut tx, mut found) = (self.inner.db.begin(), Vec::with_capacity(ids.len()));
         for id in ids {
             match self.found(&mut tx, *id).await {
-                // A corrupt body stays staged, where `verify` reports it. The other bodies are packed.
+                // A corrupt body stays staged, and `verify` reports it. The other bodies are packed.
                 Err(error @ Error::Corrupt(_)) => {
                     tracing::error!(body = %id, %error, "body cannot be packed")
                 }

@@ -1,7 +1,7 @@
 //! Packs staged bodies into segments, then changes their records to the new location. A segment is durable
-//! before a record names it, and a record changes only if its body is still where it was read. After a crash
-//! at any point, each body is either still staged or in the segment, and the upload record lets garbage
-//! collection find an unfinished segment.
+//! before any record names it. A record changes only if its body is still at the location from which it was
+//! read. After a crash at any point, each body is either still staged or in the segment, and the upload
+//! record lets garbage collection find an unfinished segment.
 
 use std::collections::BTreeSet;
 
@@ -69,7 +69,7 @@ impl SegmentDraft {
         Self { builder: Builder::new(0), sources: Vec::new() }
     }
 
-    /// Adds a body. One with damaged octets stays where it is, and `verify` reports it.
+    /// Adds a body. A body with damaged octets is not added: it stays where it is, and `verify` reports it.
     pub(in crate::bodies) fn push(&mut self, source: PackedFrom, body: PackableBody) {
         let PackableBody { id, record, owners, parts } = body;
         match self.builder.push(id, record.header, owners, &parts) {
@@ -84,17 +84,18 @@ pub(in crate::bodies) struct PackableBody {
     pub(in crate::bodies) id: BodyId,
     pub(in crate::bodies) record: BodyRecord,
     pub(in crate::bodies) owners: Vec<Owner>,
-    // Empty for a long body, which is streamed separately.
+    // The body's sealed octets. Empty for a long body, which is streamed separately.
     pub(in crate::bodies) parts: Vec<Bytes>,
 }
 
 impl BodyStore {
-    /// Packs all staged bodies. Calls are serialized. A long body that cannot be written stays staged, and its
-    /// error is returned once the others are packed. After any other error the remaining bodies stay staged.
+    /// Packs all staged bodies. Concurrent calls run one after another. A long body that cannot be written
+    /// stays staged, and its error is returned once the other bodies are packed. After any other error the
+    /// remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
-        // Availability is checked first, because a failed upload would be recorded, and its object deleted
-        // repeatedly for a day.
+        // Availability is checked first, because a failed upload would be recorded, and garbage collection
+        // would then delete its object repeatedly for a day.
         self.inner.objects.ensure_available().await?;
         let (mut packed, mut left) = (PackTotals::default(), keys::all_staged());
         let (mut gathering, mut failed) = (SegmentDraft::new(), Vec::new());
@@ -108,8 +109,8 @@ impl BodyStore {
                     if failed.len() < FAILED_LONG_BODIES {
                         match self.pack_long(body).await {
                             Ok(long) => packed.add(long),
-                            // Other uploads hold the memory that this body needs. It stays staged for the
-                            // next run.
+                            // Other uploads hold the memory that this body needs. The body stays staged for
+                            // the next run.
                             Err(Error::Overloaded(_)) => {}
                             Err(error) => failed.push(error),
                         }
@@ -131,7 +132,7 @@ impl BodyStore {
         gathering.builder.is_full() || gathering.builder.body_octets() >= self.inner.config.segment_octets
     }
 
-    /// Writes a segment and switches its bodies to it.
+    /// Writes a segment, and changes the records of its bodies to point to it.
     pub(in crate::bodies) async fn write_segment(&self, gathering: SegmentDraft) -> Result<PackTotals> {
         if gathering.sources.is_empty() {
             return Ok(PackTotals::default());
@@ -140,8 +141,8 @@ impl BodyStore {
         self.switch_locations(segment, octets, &entries, &gathering.sources).await
     }
 
-    /// Records an upload, then writes the segment's object. It is durable when this returns, but no body
-    /// record names it yet.
+    /// Records an upload, then writes the segment's object. The object is durable when this returns, but no
+    /// body record names it yet.
     pub(in crate::bodies) async fn put_segment(
         &self,
         builder: Builder,
@@ -149,7 +150,8 @@ impl BodyStore {
         let domains: BTreeSet<_> = builder.entries().iter().map(|entry| entry.header.domain).collect();
         for domain in domains {
             match self.inner.domains.back_up(&self.inner.objects, domain).await {
-                // Bodies of an erased domain need not be recoverable.
+                // `NotFound` means that the domain's key was erased. The bodies of such a domain need not be
+                // recoverable.
                 Ok(()) | Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -197,7 +199,7 @@ impl BodyStore {
         self.switch_locations(segment, octets, &entries, &[PackedFrom::Staged]).await
     }
 
-    /// Writes the object of a body that is in pieces. Returns `false` if a piece is missing.
+    /// Writes the object of a body that is stored in pieces. Returns `false` if a piece is missing.
     async fn stream_pieces(&self, name: ObjectName, entry: &SegmentEntry) -> Result<bool> {
         let mut upload = ObjectUpload::begin(self.clone(), name).await?;
         let (total, step) = (entry.header.sealed_octets(), (BODY_PIECES_BATCH * BODY_PIECE_OCTETS) as u64);
@@ -215,8 +217,8 @@ impl BodyStore {
         Ok(true)
     }
 
-    /// Switches bodies to the segment that contains them, in transactions of limited size. Before that, waits
-    /// for the standbys to copy the segment.
+    /// Changes the records of bodies to point to the segment that contains them, in transactions of limited
+    /// size. First waits for the standbys to copy the segment.
     pub(in crate::bodies) async fn switch_locations(
         &self,
         segment: SegmentId,
@@ -264,13 +266,13 @@ impl PackTotals {
     }
 }
 
-/// Returns the owners of a body, at most as many as a footer lists.
+/// Returns the owners of a body, up to the number that a segment's footer can list.
 pub(in crate::bodies) async fn owners(tx: &mut Transaction, id: BodyId) -> Result<Vec<Owner>> {
     owners_of(tx, id, Some(BODY_OWNERS_LISTED)).await
 }
 
-/// Switches a batch of bodies from the start of `entries` to the segment, skipping any that have left their
-/// former location. Returns the totals and the number of entries processed.
+/// Changes the records of the first batch of `entries` to point to the segment. Skips any body that is no
+/// longer at the location from which it was read. Returns the totals and the number of entries processed.
 async fn point_batch(
     tx: &mut Transaction,
     segment: SegmentId,
@@ -305,7 +307,7 @@ async fn point_batch(
     Ok((packed, count))
 }
 
-/// Clears the keys that belong to the body's current location, except its record.
+/// Clears the keys that belong to the body's current location, except the body's record.
 pub(in crate::bodies) fn clear_location(tx: &mut Transaction, id: BodyId, record: &BodyRecord) {
     match record.place {
         BodyLocation::Inline(_) => tx.clear(keys::staged(id)),

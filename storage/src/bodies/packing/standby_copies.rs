@@ -1,8 +1,9 @@
 //! Packing waits until the standbys of other regions have copied a new segment. Until then the segment's
-//! bodies stay in the metadata, which standbys replicate. This way no body exists only in the primary region.
+//! bodies stay in the metadata, which standbys replicate. The wait keeps a body from existing only in the
+//! primary region.
 //!
-//! A standby announces itself at intervals (`b y`) and confirms each segment (`b a`) while the segment is
-//! still recorded as being uploaded.
+//! A standby announces itself periodically (key `b y`). It confirms each segment that it has copied (key
+//! `b a`), provided that the segment is still recorded as being uploaded.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -31,8 +32,8 @@ const MOST_WAITING_SEGMENTS: u64 = 8;
 
 impl BodyStore {
     /// Waits until all standbys have copied a segment. Continues without them after a timeout, or if many
-    /// bodies are staged. Packing waits again for the next segment, since a broken link may have recovered by
-    /// then.
+    /// bodies are staged. For the next segment, packing waits for the standbys again, since a broken network
+    /// link may have recovered by then.
     pub(in crate::bodies) async fn wait_for_standbys(&self, segment: SegmentId) {
         let begun = Instant::now();
         loop {
@@ -77,7 +78,7 @@ impl BodyStore {
     }
 }
 
-/// Announces a standby that copies segments.
+/// Records that the standby `node` is running and copies segments.
 pub(crate) async fn announce_standby(db: &Database, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         let now = tx.now().await?.as_millis().to_be_bytes();
@@ -99,7 +100,7 @@ pub(crate) async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -
     run.await
 }
 
-/// Returns the segment that a stored pair records as being uploaded.
+/// If the pair is the record of a segment upload in progress, returns that segment.
 pub(crate) fn uploading_segment(key: &[u8], value: &[u8]) -> Option<ObjectName> {
     let name = ObjectName::of_key(key).ok().filter(|name| matches!(name, ObjectName::Segment(_)))?;
     matches!(PendingObject::decode(value), Ok(PendingObject::Uploading(_))).then_some(name)

@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Notify;
 
-/// Wakes the packing task once enough octets are staged. Only a hint: the metadata lists the staged bodies.
+/// Wakes the packing task once enough octets are staged. The trigger is only a hint: the authoritative list
+/// of staged bodies is in the metadata.
 pub(in crate::bodies) struct PackTrigger {
     staged: AtomicU64,
     enough: u64,

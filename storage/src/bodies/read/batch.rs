@@ -1,5 +1,5 @@
-//! Opens many bodies at once, as for a FETCH of many messages: reads their records in one transaction, and
-//! neighbours in a segment with one request.
+//! Opens many bodies at once, for example for a FETCH of many messages. Their records are read in one
+//! transaction, and adjacent bodies in a segment are read with one request.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -31,11 +31,11 @@ struct Opened {
 
 /// State of a body after the lookup.
 enum OpenState {
-    /// In memory.
+    /// The body is in memory.
     Loaded(Bytes),
-    /// To be read from the location that its record names.
+    /// The body still has to be read from the location that its record names.
     Stored(Box<BodyDecoder>),
-    /// Not found, or not readable.
+    /// The body was not found, or is not readable.
     Failed(Error),
 }
 
@@ -50,17 +50,17 @@ impl OpenState {
     }
 }
 
-/// Returns whether the body is loaded whole, together with others.
+/// Returns whether the body is read into memory in full, in a batch with other bodies.
 fn is_loaded(stored: &BodyDecoder) -> bool {
     stored.header.size <= BODY_LOADED_OCTETS
         && matches!(stored.place, BodyLocation::Inline(_) | BodyLocation::Segment(..))
 }
 
 impl BodyStore {
-    /// Opens bodies in the given order. Short ones are loaded in advance, up to `ahead_octets` at a time, but
-    /// always at least one; the next batch is loaded once the caller has consumed the previous one. Long ones
-    /// are streamed when they are read. A body that cannot be opened yields an error in its position, and the
-    /// stream continues.
+    /// Opens bodies in the given order. Short bodies are loaded in advance, in batches of up to
+    /// `ahead_octets`. A batch always contains at least one body. The next batch is loaded once the caller
+    /// has consumed the previous batch. Long bodies are streamed when they are read. A body that cannot be
+    /// opened yields an error in its position, and the stream continues.
     pub fn read_many(
         &self,
         ids: Vec<BodyId>,
@@ -149,8 +149,8 @@ impl BodyStore {
         }
     }
 
-    /// Reads and decrypts bodies of one segment, neighbours together. Returns each with its index in the
-    /// results.
+    /// Reads and decrypts bodies of one segment, with one request for adjacent bodies. Returns each body with
+    /// its index in the results.
     async fn load_packed(
         &self,
         segment: SegmentId,
@@ -186,7 +186,8 @@ fn range_of(stored: &BodyDecoder) -> Range<u64> {
     start..start + stored.header.sealed_octets()
 }
 
-/// Merges ascending ranges with small gaps between them, up to about the length of a request.
+/// Merges ascending ranges that have only small gaps between them. A merged range does not grow beyond the
+/// read-ahead limit.
 fn merged(ranges: impl Iterator<Item = Range<u64>>) -> Vec<Range<u64>> {
     let mut merged: Vec<Range<u64>> = Vec::new();
     for range in ranges {

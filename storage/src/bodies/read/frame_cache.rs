@@ -1,4 +1,4 @@
-//! Cache of decrypted frames, limited by memory.
+//! Cache of decrypted frames, with a limit on its memory.
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -16,13 +16,13 @@ const SCANNED_BITS: usize = 1 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::bodies) enum Admission {
     Always,
-    /// Only if the body was also read a short time ago. This way the first download or indexing of a mailbox
-    /// neither evicts the bodies in use nor allocates cache memory.
+    /// Cache the body only if it was also read a short time ago. This way the first download or indexing of a
+    /// mailbox neither evicts the bodies in use nor allocates cache memory.
     SecondRead,
 }
 
-/// Bitmap of the bodies that scans have read recently. Two bodies can map to the same bit, which only causes
-/// one of them to be cached on its first read.
+/// Bitmap of the bodies that scans have read recently. Two bodies can map to the same bit, but the only
+/// effect is that one of them is cached on its first read.
 #[derive(Default)]
 struct Scanned {
     /// Empty until the first scan.
@@ -53,7 +53,7 @@ pub(in crate::bodies) struct Frame {
     pub(in crate::bodies) last: bool,
 }
 
-/// Frames by body and frame number. Evicts the least useful ones.
+/// Cache of frames, keyed by body and frame number. Evicts the least useful frames.
 pub(in crate::bodies) struct FrameCache {
     frames: moka::sync::Cache<(BodyId, u32), Frame>,
     scanned: Mutex<Scanned>,
@@ -76,7 +76,7 @@ impl FrameCache {
         self.frames.contains_key(&(id, number))
     }
 
-    /// Returns a whole body if it has a single frame and that is cached.
+    /// Returns a whole body if it has a single frame and that frame is cached.
     pub(in crate::bodies) fn whole(&self, id: BodyId) -> Option<Bytes> {
         let whole = self.frames.get(&(id, 0)).filter(|frame| frame.last);
         self.requests.count(whole).map(|frame| frame.plain)
@@ -86,7 +86,7 @@ impl FrameCache {
         self.frames.insert((id, number), frame);
     }
 
-    /// Offers a body that has a single frame to the cache. `admission` decides whether it is cached.
+    /// Offers a single-frame body to the cache. `admission` decides whether the body is cached.
     pub(in crate::bodies) fn offer(&self, id: BodyId, frame: &Frame, admission: Admission) {
         if admission == Admission::Always || self.scanned.lock().record(id) {
             self.insert(id, 0, frame.clone());

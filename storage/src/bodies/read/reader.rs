@@ -38,7 +38,7 @@ enum Content {
 pub(in crate::bodies) struct BodyDecoder {
     pub(in crate::bodies) header: Header,
     pub(in crate::bodies) place: BodyLocation,
-    // Offset of each frame in the sealed octets, and the end of the last one.
+    // Offset of each frame in the sealed octets, followed by the end offset of the last frame.
     starts: Vec<u64>,
     key: BodyKey,
 }
@@ -134,7 +134,7 @@ impl BodyDecoder {
         self.starts[frames.start as usize]..self.starts[frames.end as usize]
     }
 
-    /// Decrypts all frames. `Corrupt` if these are not the body's sealed octets.
+    /// Decrypts all frames. `Corrupt` if `sealed` does not hold the body's sealed octets.
     pub(in crate::bodies) fn check(&self, sealed: &[u8]) -> Result<()> {
         (0..self.header.frames.len() as u32).try_for_each(|number| {
             let range = self.sealed_range(number..number + 1);
@@ -204,14 +204,14 @@ impl BodyReader {
         }
     }
 
-    /// Streams the octets of the range up to the body's end. Chunks have at most 64 KiB, unless the
-    /// body is already in memory. `Corrupt` if the stored octets are damaged.
+    /// Streams the octets in the range, stopping early at the end of the body. Chunks have at most 64 KiB,
+    /// unless the body is already in memory. `Corrupt` if the stored octets are damaged.
     pub fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes>> {
         self.read_ahead(range, BODY_READ_AHEAD_OCTETS)
     }
 
-    /// As [`Self::read`], but reads at most `ahead_octets` ahead: at least 64 KiB and at most
-    /// [`BODY_READ_AHEAD_OCTETS`].
+    /// Like [`Self::read`], but reads at most `ahead_octets` ahead. The read-ahead is never less than 64 KiB
+    /// or more than [`BODY_READ_AHEAD_OCTETS`].
     pub fn read_ahead(&self, range: Range<u64>, ahead_octets: u64) -> BoxStream<'static, Result<Bytes>> {
         let end = range.end.min(self.len());
         let range = range.start.min(end)..end;
@@ -232,8 +232,8 @@ impl BodyReader {
         }
     }
 
-    /// Returns the octets of the range up to the body's end, in one buffer. For ranges known to be
-    /// small.
+    /// Returns the octets in the range in one buffer, stopping early at the end of the body. Use this only
+    /// for ranges that are known to be small.
     pub async fn read_all(&self, range: Range<u64>) -> Result<Bytes> {
         concat(self.read(range)).await
     }
@@ -256,12 +256,13 @@ struct RangeRead {
     bodies: BodyStore,
     id: BodyId,
     stored: Arc<BodyDecoder>,
-    // Location according to the last read of the record.
+    // The body's location when its record was last read.
     place: BodyLocation,
     range: Range<u64>,
     frames: Range<u32>,
     ready: VecDeque<Bytes>,
-    // Limit for the octets that one request may add, sealed as well as decompressed.
+    // Maximum number of octets that one request may read ahead. The limit applies to both the sealed and the
+    // decompressed length.
     ahead_octets: u64,
 }
 
@@ -299,8 +300,8 @@ impl RangeRead {
             return Ok(());
         }
         let mut until = first + 1;
-        // Frames that are read ahead are held decompressed, and text can expand to hundreds of times its
-        // compressed length.
+        // The decompressed length is limited too, because frames that are read ahead are held decompressed,
+        // and text can expand to hundreds of times its compressed length.
         while until < self.frames.end
             && u64::from(until - first) < self.ahead_octets / FRAME_OCTETS as u64
             && self.stored.starts[until as usize + 1] - self.stored.starts[first as usize]

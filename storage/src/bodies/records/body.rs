@@ -1,5 +1,5 @@
-//! Stored forms of bodies (`B`), references (`R`) and segments (`S`). Encoded by hand,
-//! because a record may contain the body's octets, which must be neither copied nor processed one by one.
+//! Stored forms of bodies (`B`), references (`R`) and segments (`S`). They are encoded by hand, because a
+//! record may contain the body's octets, and those must not be copied or processed octet by octet.
 
 use bytes::{Buf, Bytes};
 use smallvec::SmallVec;
@@ -19,7 +19,7 @@ const SEGMENT_VERSION: u8 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SegmentId(pub(crate) [u8; 16]);
 
-/// What refers to a body. A body is kept as long as it has an owner.
+/// Something that holds a reference to a body. A body is kept as long as it has an owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Owner {
     /// A message in a mailbox.
@@ -29,7 +29,7 @@ pub enum Owner {
         /// Its UID.
         uid: Uid,
     },
-    /// An expunged message that is kept for restore.
+    /// An expunged message that is kept so that it can be restored.
     Expunged {
         /// The mailbox from which it was expunged.
         mailbox: MailboxKey,
@@ -53,7 +53,7 @@ impl Owner {
     const QUEUE: u8 = 3;
     const SEARCH_INDEX: u8 = 4;
 
-    /// Encodes the owner as in the key of a reference and in a segment's footer.
+    /// Encodes the owner in the form that reference keys and segment footers use.
     pub(crate) fn encode(self) -> SmallVec<[u8; 24]> {
         let mut out = SmallVec::new();
         let mut message = |tag, mailbox: MailboxKey, uid: Uid| {
@@ -99,9 +99,9 @@ pub(crate) struct Header {
     pub(crate) domain: DomainId,
     /// The body's wrapped key.
     pub(crate) key: WrappedKey,
-    /// Plaintext octets.
+    /// Length of the plaintext, in octets.
     pub(crate) size: u64,
-    /// Sealed octets of each frame. Invariant: `frame_count(size)` entries.
+    /// Sealed length of each frame, in octets. Invariant: `frame_count(size)` entries.
     pub(crate) frames: SmallVec<[u32; 2]>,
 }
 
@@ -121,8 +121,8 @@ impl Header {
         }
     }
 
-    /// Decodes a header and advances `from` past it. Reserves memory only for frames that the input
-    /// contains.
+    /// Decodes a header and advances `from` past it. A damaged frame count cannot make it allocate for more
+    /// frames than the input contains.
     pub(crate) fn decode(from: &mut &[u8]) -> Result<Self> {
         let domain = DomainId(from.try_get_u64().map_err(short)?);
         let key = WrappedKey(take(from)?);
@@ -240,7 +240,7 @@ pub(crate) fn piece_count(sealed_octets: u64) -> u32 {
 pub(crate) struct SegmentRecord {
     /// Length of the object.
     pub(crate) octets: u64,
-    /// Sealed octets of all bodies that were written to it, including deleted ones.
+    /// Sealed octets of all bodies that were written to the segment, including deleted ones.
     pub(crate) body_octets: u64,
 }
 

@@ -57,7 +57,8 @@ pub(crate) fn references(id: BodyId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::REFERENCE).fixed(&id.0).finish())
 }
 
-/// The references that an account's messages hold, excluding expunged messages.
+/// Returns the key range of the references to a body from one account's messages. Expunged messages are not
+/// included.
 pub(crate) fn references_of_messages(id: BodyId, account: AccountId) -> KeyRange {
     let key = KeyWriter::new(subspace::REFERENCE).fixed(&id.0).u8(Owner::MESSAGE).u64(account.0);
     KeyRange::prefix(&key.finish())
@@ -104,7 +105,7 @@ pub(crate) fn read_body_id(key: &[u8]) -> Result<BodyId> {
     reader.fixed().map(BodyId)
 }
 
-/// `b c body`: the body lost a reference. Garbage collection checks whether any is left.
+/// `b c body`: the body lost a reference. Garbage collection checks whether any reference is left.
 pub(crate) fn gc_candidate(id: BodyId) -> Bytes {
     own(CANDIDATE).fixed(&id.0).finish()
 }
@@ -132,12 +133,12 @@ pub(crate) fn key_check_value() -> Bytes {
     own(CLUSTER_CHECK).finish()
 }
 
-/// `b i`: random id of this cluster, which the ownership marker of its bucket names.
+/// `b i`: random id of this cluster. The ownership marker of the cluster's bucket contains this id.
 pub(crate) fn cluster_id() -> Bytes {
     own(CLUSTER_ID).finish()
 }
 
-/// `b o`: exists once a bucket has the ownership marker.
+/// `b o`: exists once the ownership marker has been written to a bucket.
 pub(crate) fn bucket_marked() -> Bytes {
     own(PLACED).finish()
 }
@@ -158,7 +159,8 @@ pub(crate) fn read_unreferenced(key: &[u8]) -> Option<ObjectName> {
     (reader.u8().ok()? == UNREFERENCED).then(|| ObjectName::read(reader).ok())?
 }
 
-/// `b e since object`: the same objects, ordered by the time at which they lost their last reference.
+/// `b e since object`: index of the unreferenced objects, ordered by the time at which they lost their last
+/// reference.
 pub(crate) fn unreferenced_since(since: Timestamp, name: ObjectName) -> Bytes {
     name.append_to(own(DELETABLE).u64(index_millis(since))).finish()
 }
@@ -181,7 +183,8 @@ fn index_millis(time: Timestamp) -> u64 {
     time.as_millis().max(0) as u64
 }
 
-/// `b w segment`: octets of deleted bodies in a segment; a hint for garbage collection to check it.
+/// `b w segment`: octets of deleted bodies in a segment. A change prompts garbage collection to check the
+/// segment.
 pub(crate) fn garbage_octets(segment: SegmentId) -> Bytes {
     own(WASTE).fixed(&segment.0).finish()
 }
@@ -200,7 +203,7 @@ pub(crate) fn lease() -> Bytes {
     own(LEASE).finish()
 }
 
-/// `b y node`: a standby copies segments. The value is the time of its last announcement.
+/// `b y node`: this node is a standby that copies segments. The value is the time of its last announcement.
 pub(crate) fn standby(node: u64) -> Bytes {
     own(STANDBY).u64(node).finish()
 }
@@ -221,7 +224,7 @@ pub(crate) fn copied_segment(segment: SegmentId, node: u64) -> Bytes {
     own(STANDBY_COPY).fixed(&segment.0).u64(node).finish()
 }
 
-/// The confirmations of all standbys.
+/// Returns the key range with all standbys' confirmations that they have copied this segment.
 pub(crate) fn copies_of_segment(segment: SegmentId) -> KeyRange {
     KeyRange::prefix(&own(STANDBY_COPY).fixed(&segment.0).finish())
 }
@@ -237,7 +240,7 @@ pub(crate) fn segments() -> KeyRange {
     KeyRange::prefix(&[subspace::SEGMENT])
 }
 
-/// `S segment`: length of the object and of the bodies in it.
+/// `S segment`: the length of the segment's object, and the total length of the bodies in it.
 pub(crate) fn segment(segment: SegmentId) -> Bytes {
     KeyWriter::new(subspace::SEGMENT).fixed(&segment.0).finish()
 }
@@ -247,7 +250,7 @@ pub(crate) fn segment_body(segment: SegmentId, id: BodyId) -> Bytes {
     KeyWriter::new(subspace::SEGMENT).fixed(&segment.0).fixed(&id.0).finish()
 }
 
-/// The bodies of a segment, without the segment's own record.
+/// Returns the key range that lists the bodies of a segment. It excludes the segment's own record.
 pub(crate) fn segment_bodies(segment: SegmentId) -> KeyRange {
     let all = KeyRange::prefix(&self::segment(segment));
     KeyRange::new(KeyRange::key(&all.begin).end, all.end)

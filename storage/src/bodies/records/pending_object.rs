@@ -13,14 +13,14 @@ const UPLOAD_VERSION: u8 = 2;
 /// State of an object that no committed record names. Times are those of the store clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PendingObject {
-    /// Being uploaded since this time, unless its writer has crashed.
+    /// The upload started at this time. It is still in progress, unless its writer has crashed.
     Uploading(Timestamp),
-    /// Without references since this time. Written only while a node of the first release exists: otherwise
-    /// such objects have keys of their own (`keys::unreferenced`), so that garbage collection need not read
-    /// all of them each time.
+    /// The object has had no references since this time. This state is written only while some node runs the
+    /// first release. Otherwise such objects have keys of their own (`keys::unreferenced`), so that garbage
+    /// collection need not read all of them each time.
     Unreferenced(Timestamp),
-    /// The upload was abandoned. A late PUT may still create the object, so it is deleted repeatedly until
-    /// this time.
+    /// The upload was abandoned. A late PUT may still create the object, so the object is deleted repeatedly
+    /// until this time.
     Abandoned(Timestamp),
 }
 
@@ -38,8 +38,8 @@ impl PendingObject {
 
     pub(crate) fn decode(from: &[u8]) -> Result<Self> {
         let (kind, at) = match from {
-            // Version 1 stored a time only for abandoned objects. The other states decode as expired, so an
-            // upload that is still running must be repeated.
+            // Version 1 stored a time only for abandoned objects. The other states get the time 0 and
+            // therefore count as expired. An upload in such a state that is still running has to be repeated.
             [1, kind @ (0 | 1)] => (*kind, Timestamp::from_millis(0)),
             [1, kind @ 2, at @ ..] | [UPLOAD_VERSION, kind, at @ ..] => {
                 let at = at.try_into().map_err(|_| corrupt("upload record of a wrong length"))?;

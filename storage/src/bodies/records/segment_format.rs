@@ -2,8 +2,8 @@
 //! of fixed length that locates and verifies the footer. A body with an object of its own uses the same
 //! format.
 //!
-//! Objects are immutable. Their bodies can be recovered without the metadata, given the cluster key and the
-//! wrapped domain keys, which are in the bucket too.
+//! Objects are immutable. Their bodies can be recovered without the metadata, given the cluster key. The
+//! wrapped domain keys that this needs are in the bucket too.
 
 use bytes::{Buf, Bytes};
 
@@ -13,13 +13,13 @@ use crate::limits::{BODY_OWNERS_LISTED, SEGMENT_ENTRIES, SEGMENT_FOOTER_OCTETS};
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// First octets of every object. The last one is the version of the format.
+/// First octets of every object. The last octet is the version of the format.
 pub(crate) const MAGIC: &[u8; 8] = b"sternaS1";
 /// Length of the trailer: footer length, number of entries, CRC-32C of the footer, magic number.
 pub(crate) const TRAILER_OCTETS: usize = 4 + 4 + 4 + MAGIC.len();
 /// Length of the shortest footer entry: id, offset, header with one frame, and no owners.
 const ENTRY_LEAST_OCTETS: usize = 16 + 8 + (8 + WRAPPED_KEY_OCTETS + 8 + 3) + 2;
-/// Offset of the body in an object that holds only one.
+/// Offset of the body in an object that holds only one body.
 pub(crate) const SINGLE_BODY_OFFSET: u64 = MAGIC.len() as u64;
 
 /// Footer entry of a body.
@@ -98,7 +98,7 @@ impl Trailer {
         Ok(Self { footer_octets, entries, crc })
     }
 
-    /// Creates a trailer that matches these octets, as if they were a footer with this many entries.
+    /// Creates the trailer for `footer`, treating those octets as a footer with this many entries.
     #[cfg(any(test, fuzzing))]
     pub(crate) fn for_footer(footer: &[u8], entries: usize) -> Self {
         Self { footer_octets: footer.len(), entries, crc: crc32c::crc32c(footer) }
@@ -133,8 +133,8 @@ impl Builder {
         Self { octets, entries: Vec::new() }
     }
 
-    /// Adds a body with its sealed octets in `parts`. `Corrupt` if their length differs from that in the
-    /// header.
+    /// Adds a body. `parts` holds its sealed octets. `Corrupt` if the total length of `parts` differs from
+    /// the length in the header.
     pub(crate) fn push(
         &mut self,
         id: BodyId,

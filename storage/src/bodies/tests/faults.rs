@@ -19,17 +19,17 @@ use parking_lot::Mutex;
 /// Selects what fails.
 #[derive(Debug, Default)]
 pub(in crate::bodies) struct Switch {
-    /// Every write.
+    /// Every write fails.
     pub(in crate::bodies) away: AtomicBool,
-    /// Every part of an upload except the first.
+    /// Every part of an upload fails, except the first.
     pub(in crate::bodies) parts: AtomicBool,
-    /// Every read.
+    /// Every read fails.
     pub(in crate::bodies) silent: AtomicBool,
-    /// Everything, with "not found", as from a proxy in front of the service.
+    /// Every request fails with "not found", as if a proxy in front of the service had answered.
     pub(in crate::bodies) missing: AtomicBool,
-    /// Deletions below this path.
+    /// Deletions below this path fail.
     pub(in crate::bodies) kept: Mutex<Option<Path>>,
-    /// The next listing: it is in descending order, and fails after this many objects.
+    /// The next listing comes in descending order, and fails after this many objects.
     pub(in crate::bodies) torn: Mutex<Option<usize>>,
     /// Lengths of all parts that were sent.
     pub(in crate::bodies) sent: Mutex<Vec<usize>>,

@@ -79,7 +79,7 @@ async fn uncommitted_long_body_is_deleted() {
     house.settle().await;
     assert_eq!(house.files().len(), 2, "a clone of the staged body can still be committed");
     drop(again);
-    // The upload is abandoned by a task of its own.
+    // A background task abandons the upload, so wait for that task.
     while house.files().len() > 1 {
         tokio::task::yield_now().await;
         house.bodies.run_gc().await.expect("collects");
@@ -179,7 +179,7 @@ async fn unreferenced_objects_are_kept_for_grace_period() {
         house.settle().await;
         house.db.advance_clock(10 * DAY).await.expect("set");
     }
-    // Now they have been unreferenced for 30, 20 and 10 days.
+    // Now the three objects have been unreferenced for 30, 20 and 10 days.
     assert_eq!(house.files().len(), 3);
     assert_eq!(
         house.count(ObjectName::keys()).await,
@@ -292,7 +292,7 @@ async fn full_disk_does_not_prevent_object_deletion() {
     house.bodies.run_gc().await.expect("collects");
     let candidate = house.put(b"octets", owner(2)).await;
     house.drop_reference(candidate, owner(2)).await;
-    // This object is recorded as a released version did it: without an entry in the index by time.
+    // This object is recorded the way a released version recorded it, without an entry in the index by time.
     let (name, record) = (ObjectName::Body(BodyId([9; 16])), Bytes::from_static(&[1, 1]));
     house.objects.put(&name.path(), vec![9; 1000].into()).await.expect("written");
     let scheduled = house.db.run(async |tx| {

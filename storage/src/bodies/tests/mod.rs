@@ -64,7 +64,7 @@ impl Fixture {
         Self::over(Database::new(engine), folder, config).await
     }
 
-    /// Opens the folder again, as another process would, after everything in memory is gone.
+    /// Drops all in-memory state and opens the folder again, as a new process would.
     pub(super) async fn restarted(self) -> Self {
         let Self { bodies, db, objects, folder } = self;
         db.close().await;

@@ -1,5 +1,5 @@
-//! Writes, shares, drops, packs and collects bodies in any order: those with an owner stay readable, the
-//! others are deleted.
+//! Writes, shares, drops, packs and collects bodies in any order: bodies with an owner must stay readable,
+//! and all other bodies must be deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

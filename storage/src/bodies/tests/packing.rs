@@ -1,4 +1,4 @@
-//! Tests when staged bodies are packed, and how they are read for that.
+//! Tests of the conditions that trigger packing, and of how packing reads the staged bodies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -197,7 +197,8 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     assert_eq!(most.load(Ordering::SeqCst), PACKED_CONCURRENCY);
 }
 
-/// Any node may pack, even one that is far from the voters. Here all times are a fiftieth of the real ones.
+/// Any node may pack, even one that is far from the voters. The test scales all durations down by a factor of
+/// 50.
 #[tokio::test]
 async fn distant_node_packs_and_collects() {
     const BODIES: u32 = 300;

@@ -56,8 +56,8 @@ async fn long_body_streams_without_buffering() {
 async fn last_part_is_no_longer_than_others() {
     let (house, switch) = Fixture::with_faults(config()).await;
     let part = config().part_octets;
-    // The first body measures the overhead of sealing. The following bodies are sized so that the data before
-    // the footer fills the last part exactly, or almost.
+    // The first body is used to measure the overhead of sealing. The following bodies are sized so that the
+    // data before the footer fills the last part exactly or almost exactly.
     let mut length = 3 * part;
     for rest in [None, Some(0), Some(1), Some(90)] {
         length -= rest.unwrap_or(0);
@@ -115,8 +115,7 @@ async fn batch_read_respects_memory_limit() {
         ids.push(house.put(&noise(u64::from(uid), 1_000), owner(uid)).await);
     }
     let bodies = house.reopened().await;
-    // A scan caches a body when it reads it for the second time, so the cache shows how far the second scan
-    // has read.
+    // A scan caches a body only on the second read, so the cache shows how far the second scan has read.
     bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
     let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
     let first = readers.try_next().await.expect("opens").expect("is there");

@@ -1,4 +1,4 @@
-//! Bodies after a restart, and without their metadata.
+//! Tests that bodies can be read after a restart, and recovered without their metadata.
 
 use bytes::Bytes;
 use futures::TryStreamExt;

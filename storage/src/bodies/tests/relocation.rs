@@ -34,7 +34,8 @@ impl Target {
         Arc::new(Faulty { inner, switch: self.switch.clone() })
     }
 
-    /// Creates a run. With `is_known`, the source's metadata can be read, and with it the bucket's owner.
+    /// Creates a migration of the objects. If `is_known` is set, the migration is given the bucket's owner
+    /// from the source's metadata.
     async fn run(&self, house: &Fixture, is_known: bool) -> ObjectMigration {
         let target = Bucket::shared_folder(self.objects().await, "the new folder".into());
         let whose = if is_known { identity(&house.db).await.expect("reads") } else { None };
@@ -127,7 +128,7 @@ async fn partially_written_object_is_copied_again() {
     let (house, target) = (house(3).await, Target::new());
     let relocation = target.run(&house, true).await;
     relocation.prepare(true).await.expect("empty");
-    // The state after a crash between writing and reading back.
+    // Simulate a crash after the object was written but before it was read back.
     std::fs::write(target.file(&segment(2)), b"other octets").expect("written");
     relocation.run(NOBODY).await.expect("copies");
     same(&house, &target).await;

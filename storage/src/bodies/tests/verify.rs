@@ -1,4 +1,4 @@
-//! Verification finds damage, and only damage.
+//! Tests that verification reports damage, and reports nothing for intact data.
 
 use crate::Error;
 use crate::bodies::Problem;

@@ -1,4 +1,4 @@
-//! Upload intents: records of uploads in progress, by which garbage collection finds abandoned objects.
+//! Upload intents: records of uploads in progress, which let garbage collection find abandoned objects.
 
 use crate::Result;
 use crate::bodies::objects::ObjectName;
@@ -8,8 +8,8 @@ use crate::bodies::store::BodyStore;
 use crate::kv::Transaction;
 use crate::limits::ABANDONED_OBJECT_CLEANUP;
 
-/// Record of an upload in progress. If it is dropped before the commit that names the object, the upload is
-/// recorded as abandoned; after that commit, dropping it has no effect.
+/// Record of an upload in progress. If this value is dropped before the commit that names the object, the
+/// upload is recorded as abandoned; after that commit, dropping it has no effect.
 pub(in crate::bodies) struct UploadIntent {
     bodies: BodyStore,
     name: ObjectName,
@@ -31,7 +31,8 @@ impl UploadIntent {
 impl Drop for UploadIntent {
     fn drop(&mut self) {
         let (bodies, name) = (self.bodies.clone(), self.name);
-        // Without a runtime nothing can be committed. Garbage collection abandons the upload when it expires.
+        // If no Tokio runtime is running, nothing can be committed. Garbage collection then abandons the
+        // upload when it expires.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move { bodies.abandon_or_leave(name).await });
     }

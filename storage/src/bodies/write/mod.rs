@@ -1,4 +1,4 @@
-//! Takes in a body: encrypts it and stores it with the metadata or as an object.
+//! Writes bodies: encrypts each body and stores it either in the metadata or as an object.
 
 pub(in crate::bodies) mod intent;
 pub(in crate::bodies) mod object_upload;

@@ -1,4 +1,4 @@
-//! Streams one object to the object store: in one request if it fits one part, otherwise as a multipart
+//! Streams one object to the object store: in one request if it fits into one part, otherwise as a multipart
 //! upload that sends one part while the next one fills.
 
 use bytes::Bytes;
@@ -25,7 +25,8 @@ pub(in crate::bodies) struct ObjectUpload {
 }
 
 impl ObjectUpload {
-    /// Waits for the memory that an upload takes. `Overloaded` after the retry timeout.
+    /// Reserves the memory that an upload needs. Fails with `Overloaded` if no memory is free within the
+    /// retry timeout.
     pub(in crate::bodies) async fn begin(bodies: BodyStore, name: ObjectName) -> Result<Self> {
         let config = &bodies.inner.config;
         let octets = u32::try_from(config.part_octets * 2).unwrap_or(u32::MAX);
@@ -101,8 +102,8 @@ impl ObjectUpload {
         Ok(())
     }
 
-    /// Sends the rest and the footer. The object is durable when this returns. Cloudflare R2 requires that
-    /// all parts but the last have the same length, and that the last one is not longer.
+    /// Sends the remaining octets and the footer. The object is durable when this returns. Cloudflare R2
+    /// requires that all parts but the last have the same length, and that the last one is not longer.
     pub(in crate::bodies) async fn finish(
         &mut self,
         sealed: &mut Vec<u8>,
@@ -130,7 +131,8 @@ impl Drop for ObjectUpload {
     fn drop(&mut self) {
         let Some(parts) = self.parts.take() else { return };
         let (bodies, name, sent) = (self.bodies.clone(), self.name, self.sent.take());
-        // Without a runtime nothing can be sent. Garbage collection abandons the upload when it expires.
+        // If no Tokio runtime is running, nothing can be sent. Garbage collection then abandons the upload
+        // when it expires.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
             if let Some(sent) = sent {
@@ -143,8 +145,8 @@ impl Drop for ObjectUpload {
 }
 
 impl BodyStore {
-    /// Commits the id of a multipart upload before its first part is sent, so that it can be aborted after a
-    /// crash.
+    /// Commits the id of a multipart upload before its first part is sent, so that the upload can be aborted
+    /// after a crash.
     async fn remember_parts(&self, name: ObjectName, id: Option<Bytes>) -> Result<()> {
         let Some(id) = id else { return Ok(()) };
         let key = keys::multipart(name);

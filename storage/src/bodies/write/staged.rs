@@ -1,4 +1,4 @@
-//! A complete body that waits for the transaction of its first owner.
+//! A fully written body that is committed in the same transaction as its first owner.
 
 use std::sync::Arc;
 
@@ -15,20 +15,20 @@ use crate::limits::ABANDONED_OBJECT_CLEANUP;
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// A complete body, ready to be committed. Cheap to clone. When the last clone is dropped, whatever was not
-/// committed is abandoned, and the next garbage collection deletes it.
+/// A complete body, ready to be committed. Cheap to clone. When the last clone is dropped, a body that was
+/// not committed is abandoned, and the next garbage collection deletes it.
 #[derive(Clone)]
 pub struct StagedBody {
     /// Id of the body.
     pub id: BodyId,
-    /// Plaintext octets.
+    /// Length of the plaintext, in octets.
     pub size: u64,
     pub(super) bodies: BodyStore,
     pub(super) record: Bytes,
     pub(super) pieces: Vec<Bytes>,
-    // Sealed octets that are still to be packed; `None` for a body in an object of its own.
+    // Number of sealed octets that are still to be packed; `None` for a body in an object of its own.
     pub(super) unpacked_octets: Option<u64>,
-    // Upload intent of a long body; the commit ends it.
+    // Upload intent of a long body. Committing the body removes the intent.
     pub(super) intent: Option<Arc<UploadIntent>>,
 }
 

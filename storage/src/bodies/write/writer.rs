@@ -1,7 +1,7 @@
 //! Writes a body: compresses and encrypts a stream frame by frame, never holding a long body in memory. A
 //! short body waits in memory for the caller's transaction. A long one is uploaded part by part to an object
 //! of its own, after an upload intent was committed. If the object store is unavailable or no upload memory
-//! is free, it is stored in pieces in the metadata instead, under the same intent.
+//! is free, a long body is stored in pieces in the metadata instead, under the same intent.
 
 use std::sync::Arc;
 
@@ -35,8 +35,8 @@ impl BodyStore {
         BodyWriter { owner: Some(owner), ..self.writer(domain) }
     }
 
-    /// Writes a complete body. If its upload fails because the object store becomes unavailable, writes it
-    /// again, this time to the metadata.
+    /// Writes a complete body. If its upload fails because the object store becomes unavailable, writes the
+    /// body again, this time to the metadata.
     pub async fn write(&self, domain: DomainId, octets: &[u8]) -> Result<StagedBody> {
         match self.write_once(domain, octets).await {
             Err(Error::Unavailable(reason)) if self.is_unavailable() => {
@@ -75,11 +75,11 @@ pub struct BodyWriter {
 
 /// Destination of sealed frames.
 enum Sink {
-    /// Memory, until the caller's transaction.
+    /// The frames stay in memory until the caller's transaction stores them.
     Memory,
     /// An object that holds only this body.
     Object(ObjectUpload),
-    /// Pieces in the metadata. The number counts the pieces written so far.
+    /// Pieces in the metadata. Contains the number of pieces written so far.
     Pieces(u32),
 }
 
@@ -133,7 +133,8 @@ impl BodyWriter {
         Ok(())
     }
 
-    /// Finishes the body and returns it for the commit. A long body is durable by now, but unreferenced.
+    /// Finishes the body and returns it for the commit. A long body is durable when this returns, but has no
+    /// reference yet.
     pub async fn finish(mut self) -> Result<StagedBody> {
         let last = std::mem::take(&mut self.plain);
         self.seal(&last, true).await?;
@@ -165,7 +166,8 @@ impl BodyWriter {
         let (sealer, _) = self.sealing.as_mut().expect("made above");
         self.frames.push(sealer.seal(plain, last, &mut self.sealed));
         if !last {
-            // Yields to other tasks of this thread: sealing a megabyte may otherwise never suspend.
+            // Yields to other tasks of this thread, because sealing a large body might otherwise never
+            // suspend this task.
             tokio::task::coop::consume_budget().await;
         }
         Ok(())
@@ -190,7 +192,8 @@ impl BodyWriter {
         };
         self.intent = Some(UploadIntent::write(self.bodies.clone(), name).await?);
         self.sink = Sink::Pieces(0);
-        // The domain's key must reach the bucket before the body, which could not be recovered without it.
+        // The domain's key must reach the bucket before the body does, because the body could not be
+        // recovered without the key.
         if let Some(upload) = upload
             && inner.domains.back_up(&inner.objects, self.domain).await.is_ok()
         {

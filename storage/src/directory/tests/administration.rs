@@ -1,4 +1,4 @@
-//! Roles of administrators, and logins in browsers.
+//! Tests of administrator roles and browser sessions.
 
 use super::fixture::*;
 use crate::directory::{AdminRole, AppPassword, Restrictions, WebSession};

@@ -1,4 +1,4 @@
-//! The change log: a change through one handle reaches the others.
+//! Tests of the change log: a change made through one handle must reach all other handles.
 
 use std::time::Duration;
 

@@ -55,7 +55,8 @@ pub(super) async fn alias(directory: &Directory, at: &str, targets: &[&str]) {
     directory.create_alias(&alias).await.expect("made");
 }
 
-/// Returns the recipients, sorted by address, with `>` before external ones; or the name of another result.
+/// Returns the recipients as text, sorted by address, with `>` before each external address. If the address
+/// has no recipients, returns the name of the resolution's result.
 pub(super) async fn recipients(directory: &Directory, at: &str) -> String {
     let found = directory.resolve(&address(at)).await;
     match found.expect("resolves") {

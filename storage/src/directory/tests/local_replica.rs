@@ -42,7 +42,7 @@ impl ReplicaFixture {
         Self { here, there, severed, is_silent }
     }
 
-    /// Opens the directory of the node again, while it is disconnected.
+    /// Opens the directory of the node again, while the node is disconnected.
     async fn restart_cut_off(&mut self) {
         self.is_silent.store(true, Ordering::SeqCst);
         let config = DirectoryConfig { stale_login_limit: TRUSTED };
@@ -60,14 +60,14 @@ impl ReplicaFixture {
         }
     }
 
-    /// Makes the node behave as if the database had been unavailable for that long.
+    /// Makes the node behave as if the database had been unavailable for the duration `by`.
     fn age(&self, by: Duration) {
         let cache = &self.here.shared.cache;
         cache.mark_synced(Instant::now() - by);
         cache.mark_unavailable();
     }
 
-    /// Waits until this node has applied all changes of the other one.
+    /// Waits until this node has applied all changes made on the other node.
     async fn follow(&self) {
         let latest = self.there.latest_version().await.expect("reads");
         let mut versions = self.here.subscribe();

@@ -280,7 +280,8 @@ fn arbitrary_directory_records_never_panic() {
     use crate::directory::records::{AccountRecord, AddressRecord, DomainRecord, NameRecord};
     use proptest::prelude::*;
     proptest!(|(octets: Vec<u8>)| {
-        // Decoding must terminate for any value, and a decoded record must not encode to more octets.
+        // Decoding must terminate for any value, and a decoded record must not be longer than the input when
+        // it is encoded again.
         if let Ok(record) = NameRecord::decode(&octets) {
             prop_assert!(record.encode().len() <= octets.len());
         }

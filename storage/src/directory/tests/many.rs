@@ -28,7 +28,7 @@ async fn accounts_are_created_in_one_batch() {
         *given.lock() = accounts;
         Ok(())
     };
-    // This lookup caches the absence of an account, which its creation must invalidate.
+    // This lookup caches the absence of an account. Creating the account must invalidate that cache entry.
     assert_eq!(recipients(&directory, "u7@a.example").await, "unknown");
     let outcomes = directory.create_accounts(new(&texts[1..]), first).await.expect("made");
     let made: Vec<AccountId> = outcomes

@@ -22,7 +22,7 @@ enum Command {
     DeleteAlias(u8),
 }
 
-/// Returns an address for 0 to 7; from 6 on, an external one.
+/// Maps the numbers 0 to 7 to addresses. The addresses for 6 and 7 are external.
 fn local(number: u8) -> Address {
     match number {
         6.. => address(&format!("{number}@else.example")),
@@ -45,7 +45,7 @@ fn command() -> impl Strategy<Value = Command> {
 struct Model(BTreeMap<u8, Entry>);
 
 impl Model {
-    /// Applies the command. Returns false if that is not possible.
+    /// Applies the command. Returns false if the command must fail.
     fn apply(&mut self, command: &Command) -> bool {
         let is_account = |entry: Option<&Entry>| matches!(entry, Some(Entry::Account { .. }));
         match command.clone() {
@@ -90,7 +90,7 @@ impl Model {
         }
     }
 
-    /// Whether mail to the address is kept there.
+    /// Whether the address is a final recipient of its mail, instead of only passing it on.
     fn keeps(&self, at: u8) -> bool {
         at >= 6
             || matches!(self.0.get(&at), Some(Entry::Account { forward, keep_copy })

@@ -1,4 +1,4 @@
-//! Renamed accounts in groups.
+//! Tests that renaming an account updates the groups that contain it.
 
 use super::fixture::*;
 use crate::Error;

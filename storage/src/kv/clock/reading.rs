@@ -23,7 +23,7 @@ pub(super) struct Inner {
     pub(super) sync_lock: tokio::sync::Mutex<()>,
 }
 
-/// Last reading, and when it was made on the monotonic clock.
+/// The last reading of the store clock, and the monotonic time at which it was taken.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LastReading {
     pub(super) at: Timestamp,
@@ -41,13 +41,13 @@ impl LastReading {
 }
 
 impl Clock {
-    /// Returns the current time from memory. While the clock is being synced, the result is at most a few
-    /// seconds behind. It stops advancing [`CLOCK_MAX_EXTRAPOLATION`] after the last sync.
+    /// Returns the current time from memory. As long as the clock is synced regularly, the result is at most
+    /// a few seconds behind. The time stops advancing [`CLOCK_MAX_EXTRAPOLATION`] after the last sync.
     pub fn now(&self) -> Timestamp {
         self.inner.known.lock().time_at(Instant::now())
     }
 
-    /// Sets the age of the last sync.
+    /// Pretends that the last sync happened `age` ago.
     #[cfg(test)]
     pub(crate) fn set_last_sync(&self, age: std::time::Duration) {
         self.inner.known.lock().since =

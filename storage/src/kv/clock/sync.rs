@@ -1,14 +1,14 @@
 //! Reads and writes the stored time. The store clock starts at the wall clock time of its creation, never
-//! goes back, and never runs faster than the monotonic clocks of the processes that sync it. While no process
-//! syncs it, it stops.
+//! goes back, and never runs faster than the monotonic clocks of the processes that sync it. The clock stops
+//! while no process syncs it.
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `t` | the time last written |
 //!
-//! Each process extrapolates from its last reading by its monotonic clock. A sync writes that time if it is
-//! ahead of the stored one. The time that several processes measure is therefore not counted twice, and time
-//! that a process did not measure is never written.
+//! Each process extrapolates from its last reading by its monotonic clock. A sync writes the extrapolated
+//! time if it is ahead of the stored time. An interval that several processes have measured is therefore not
+//! counted twice, and an interval that no process has measured is not counted at all.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,8 +44,8 @@ impl Clock {
         Self::open_at(engine, Timestamp::now, Instant::now).await
     }
 
-    /// Creates the clock from the wall clock if the store has none. The wall clock is never read after that,
-    /// since a wrong wall clock could make data expire early.
+    /// Opens the store clock. If the store has none yet, initializes it from the wall clock. The wall clock
+    /// is never read after that, since a wrong wall clock could make data expire early.
     pub(super) async fn open_at(
         engine: Arc<dyn Engine>,
         wall: impl Fn() -> Timestamp + Sync,
@@ -66,7 +66,7 @@ impl Clock {
         Ok(Self { inner: Arc::new(Inner { engine, known, sync_lock }) })
     }
 
-    /// Like [`Self::now`], but syncs with the store if the clock would stop otherwise.
+    /// Like [`Self::now`], but first syncs with the store if the last reading is too old to extrapolate from.
     pub(super) async fn current(&self, monotonic: impl Fn() -> Instant + Sync) -> Result<Timestamp> {
         let is_old = || self.inner.known.lock().is_old(monotonic());
         if is_old() {
@@ -83,7 +83,7 @@ impl Clock {
         Ok(self.inner.known.lock().time_at(monotonic()))
     }
 
-    /// Adopts the stored time, or updates it.
+    /// Syncs the clock: adopts the stored time, or updates the stored time if it is behind.
     pub(in crate::kv) async fn sync(&self) -> Result<()> {
         let _turn = self.inner.sync_lock.lock().await;
         self.sync_locked(Instant::now).await
@@ -129,7 +129,7 @@ impl Transaction {
 }
 
 impl Database {
-    /// Returns the time of the store clock, from memory while it is synced.
+    /// Returns the time of the store clock. No read is needed as long as the clock is synced regularly.
     pub async fn now(&self) -> Result<Timestamp> {
         self.unread_clock().now().await
     }
@@ -140,9 +140,9 @@ impl Database {
         self.unread_clock().clock().await.cloned()
     }
 
-    /// Returns how far this node's local replica is behind the store, by the stored time in both; `None`
-    /// without a replica, and while it is empty. Even an up-to-date replica can show a lag of a few seconds,
-    /// because the time is stored only that often.
+    /// Returns how far this node's local replica is behind the store, by comparing the time stored in each;
+    /// `None` if there is no replica or the replica is empty. Even an up-to-date replica can show a lag of a
+    /// few seconds, because the time is stored only every few seconds.
     pub async fn replica_lag(&self) -> Result<Option<Duration>> {
         let Some(replica) = self.local_replica() else { return Ok(None) };
         let Some(copied) = replica.get(&key()).await? else { return Ok(None) };
@@ -175,7 +175,7 @@ pub(crate) async fn read(tx: &mut Transaction) -> Result<Option<Timestamp>> {
     Ok(value.map(|value| ClockRecord::decode(&value)).transpose()?.map(|reading| reading.at))
 }
 
-/// Stores a time: on creation, sync, or migration from another store.
+/// Stores a time. This is used when the clock is created, synced, or migrated from another store.
 pub(crate) fn write(tx: &mut Transaction, at: Timestamp) {
     tx.set(key(), ClockRecord { at }.encode());
 }

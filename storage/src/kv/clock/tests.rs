@@ -26,7 +26,8 @@ async fn stored(database: &Database) -> Timestamp {
 enum Step {
     /// A node syncs the clock.
     Keep(usize),
-    /// A node syncs it, and its commit ends with `CommitUnknown`; the flag says whether it was carried out.
+    /// A node syncs the clock, and its commit ends with `CommitUnknown`. The flag says whether the commit was
+    /// applied.
     Doubt(usize, bool),
     /// A node's process restarts.
     Restart(usize),
@@ -66,7 +67,7 @@ struct World {
     start: Instant,
     passed: Duration,
     nodes: Vec<Node>,
-    // Initial time of the store clock, and how long after the start it was created.
+    // Initial time of the store clock, and how long after the start of the test the clock was created.
     founded: Option<(Timestamp, Duration)>,
     stored: Option<Timestamp>,
 }
@@ -124,7 +125,8 @@ impl World {
         self.founded.get_or_insert((wall, self.passed));
     }
 
-    /// Asserts that the clock never goes back, and never gets ahead of a correct clock started with it.
+    /// Asserts that the clock never goes back, and never gets ahead of a correct clock that started at the
+    /// same time.
     async fn check(&mut self) {
         let Some((founded, when)) = self.founded else { return };
         self.engine.script_commits([], 0);

@@ -135,7 +135,8 @@ async fn reads_are_of_one_version(database: Database) {
     assert!(keys(&mut database.begin(), KeyRange::new("a", "z"), None, false).await.is_empty());
 }
 
-/// Reads with `read`, lets another transaction write `meanwhile`, then writes `out` and commits.
+/// Reads with `read`, lets another transaction write the key `meanwhile`, then writes the key `out` and
+/// commits.
 async fn interleave(
     database: &Database,
     meanwhile: &'static str,
@@ -370,7 +371,7 @@ async fn a_closed_engine_refuses(database: Database) {
     assert!(matches!(tx.commit().await, Err(Error::Closed)));
 }
 
-/// `life`: lifetime of the engine's read versions.
+/// Checks that an expired transaction is refused. `life` is the lifetime of the engine's read versions.
 pub(super) async fn old_transactions_are_refused(database: Database, life: Duration) {
     write(&database, &[("a", "1")]).await;
     let mut tx = database.begin();

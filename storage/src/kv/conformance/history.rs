@@ -1,5 +1,6 @@
-//! Checks strict serializability with a generated history of concurrent transactions. When they are replayed
-//! serially in the order of their versionstamps, each transaction must read what it read originally.
+//! Checks strict serializability with a generated history of concurrent transactions. When the transactions
+//! are replayed serially in the order of their versionstamps, each transaction must read what it read
+//! originally.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +39,7 @@ enum Step {
 #[derive(Debug)]
 struct CommittedTransaction {
     read: Version,
-    // Versionstamp of the commit. A read-only transaction is ordered after all commits of its read version.
+    // Versionstamp of the commit. A read-only transaction is ordered after all commits at its read version.
     place: Versionstamp,
     wrote: bool,
     steps: Vec<Step>,
@@ -112,7 +113,7 @@ async fn run_task(database: Database, newest: Arc<AtomicU64>, seed: u64) -> Resu
         let unique = format!("{seed}/{number}");
         let (read, steps) = match some_steps(&mut tx, &mut random, &unique).await {
             Ok(read_and_steps) => read_and_steps,
-            // No leader, or the version has expired: nothing was changed.
+            // There is no leader, or the read version has expired. Nothing was changed.
             Err(error) if error.is_temporary() => continue,
             Err(error) => return Err(error.to_string()),
         };

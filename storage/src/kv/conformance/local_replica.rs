@@ -11,7 +11,7 @@ use crate::kv::{Database, KeyRange, Transaction};
 
 /// Number of changes written while the replica is read.
 const CHANGES: u64 = 60;
-/// Time that the replica has to reach the last change.
+/// Time within which the last change must reach the replica.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Each change writes its number to all of these keys.
 const KEYS: [&str; 3] = ["a", "b", "c"];

@@ -13,11 +13,11 @@ use futures::future::BoxFuture;
 use super::Database;
 use super::engine::Engine;
 
-/// Creates an empty engine. Its read versions live for this duration, or for a fixed one if the engine cannot
-/// change it.
+/// Creates an empty engine. Its read versions live for the given duration, unless the engine has a fixed
+/// lifetime.
 pub type MakeEngine<'m> = dyn Fn(Duration) -> BoxFuture<'static, Arc<dyn Engine>> + Sync + 'm;
 
-/// Runs every check on an empty engine of its own.
+/// Runs every check, each on a new empty engine.
 pub async fn run_all(make: &MakeEngine<'_>) {
     let life = crate::limits::TRANSACTION_LIFETIME;
     for (name, check) in checks::ALL {

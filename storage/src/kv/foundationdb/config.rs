@@ -8,11 +8,12 @@ use crate::{Error, Result, limits};
 /// Selects the database, and the keys in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundationDbConfig {
-    /// Cluster file. `None`: the file named by `FDB_CLUSTER_FILE`, else `/etc/foundationdb/fdb.cluster`.
+    /// Cluster file. With `None`, the file named by `FDB_CLUSTER_FILE` is used if that variable is set, and
+    /// otherwise `/etc/foundationdb/fdb.cluster`.
     pub cluster_file: Option<PathBuf>,
-    /// Client library. `None`: the system's `libfdb_c.so`. A process can load only one.
+    /// Client library. `None`: the system's `libfdb_c.so`. A process can load only one client library.
     pub client_library: Option<PathBuf>,
-    /// Separates the keys of this cluster from others in the same database.
+    /// Key prefix that separates this cluster's keys from other keys in the same database.
     pub prefix: String,
 }
 

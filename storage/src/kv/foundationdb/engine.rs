@@ -147,7 +147,7 @@ impl FoundationDbEngine {
                 Err(error) => Err(error),
             };
             match outcome.map_err(map_error) {
-                // The value at `at` is no longer known, so it may have changed.
+                // The value at version `at` can no longer be read, so the key may have changed.
                 Err(Error::TooOld) => Ok(()),
                 outcome => outcome,
             }
@@ -181,7 +181,7 @@ impl Engine for FoundationDbEngine {
         }
         let (begin, end) = self.prefix.range(&range);
         let option = RangeOption {
-            // Respects both limits, without prefetching.
+            // This mode respects both the row limit and the size limit, and does not prefetch.
             mode: StreamingMode::Exact,
             limit: Some(limit.pairs.max(1)),
             target_bytes: limit.octets,

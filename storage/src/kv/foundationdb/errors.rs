@@ -72,7 +72,7 @@ fn is_api_misuse(code: i32) -> bool {
     (2000..3000).contains(&code)
 }
 
-/// Maps an error after which nothing was changed.
+/// Maps an error that is known to have left the data unchanged.
 pub(super) fn map_error(error: FdbError) -> Error {
     let text = || format!("FoundationDB: {} ({})", error.message(), error.code()).into();
     match error.code() {

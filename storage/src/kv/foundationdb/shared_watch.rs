@@ -1,4 +1,4 @@
-//! Shares native watches: one per key and node.
+//! Shares FoundationDB's native watches between callers, so that a node has only one per key.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -45,7 +45,7 @@ impl SharedWatches {
             return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
         }
         let native = native().shared();
-        // It has not been polled yet, so it cannot have completed.
+        // The native watch has not been polled yet, so it cannot have completed.
         if let Some(weak) = native.downgrade() {
             keys.insert(key.clone(), Entry { since: at, native: weak });
         }

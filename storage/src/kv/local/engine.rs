@@ -1,4 +1,4 @@
-//! The local engine: opens the folder, recovers, and passes on commits and reads.
+//! The local engine: opens the folder, recovers, and dispatches commits and reads.
 
 use std::fs;
 use std::path::PathBuf;
@@ -27,14 +27,14 @@ pub struct LocalConfig {
     pub path: PathBuf,
     /// Size of the cache for the tree's files.
     pub cache_octets: u64,
-    /// Size at which a memtable is flushed. Under load a few times as much memory is in use.
+    /// Size at which a memtable is flushed. Under load, memtables take a few times this much memory in total.
     pub memtable_octets: u64,
     /// Preallocated size of a log segment.
     pub log_segment_octets: u64,
     /// How long a read version can be used.
     pub transaction_life: Duration,
-    /// Interval before the first scan of a log segment that is kept only for large values. It doubles with
-    /// each scan.
+    /// Interval before the first scan of a log segment that is kept only for large values. The interval
+    /// doubles with each scan.
     pub value_look: Duration,
 }
 
@@ -55,7 +55,7 @@ impl Default for LocalConfig {
 pub struct LocalEngine {
     parts: Inner,
     life: Duration,
-    // Held as long as the engine exists.
+    // The lock on the folder, held as long as the engine exists.
     _lock: fs::File,
 }
 
@@ -83,7 +83,8 @@ impl LocalEngine {
         Self::open_with(config, log)
     }
 
-    /// Like [`LocalEngine::open`], with another log, for tests of its faults.
+    /// Like [`LocalEngine::open`], but with the given log configuration, so that tests can inject faults into
+    /// the log.
     pub(super) fn open_with(config: LocalConfig, log: wal::Config) -> Result<Arc<Self>> {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;

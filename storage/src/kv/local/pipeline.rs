@@ -1,5 +1,5 @@
-//! Commit thread: resolves transactions, appends their writes to the log as one entry, applies entries once
-//! they are durable, and responds to the callers.
+//! Commit thread: checks transactions for conflicts, appends their writes to the log as one entry, applies
+//! entries once they are durable, and responds to the callers.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,9 +15,9 @@ use crate::kv::watches::WatchRegistry;
 use crate::wal::{Entry, Position};
 use crate::{Error, Result};
 
-/// Maximum entries appended but not applied yet.
+/// Maximum number of entries that are appended but not yet applied.
 const IN_FLIGHT: usize = 2;
-/// The only term of a log without replication.
+/// The term of every entry. A log without replication has only one term.
 const TERM: u64 = 1;
 
 /// Outcome of appending the oldest entry in flight.
@@ -42,7 +42,8 @@ pub(super) struct CommitPipeline {
     // Error of a failed entry. The entries in flight after it fail with the same error; no new entry is
     // created until all of them have failed.
     failed: Option<Error>,
-    // A durable entry could not be applied, or the log has closed. Nothing more is accepted.
+    // Whether the pipeline has stopped accepting commits, because a durable entry could not be applied or the
+    // log has closed.
     is_stopped: bool,
 }
 
@@ -86,7 +87,7 @@ impl CommitPipeline {
         }
     }
 
-    /// Resolves transactions in order, and appends those without conflicts to the log.
+    /// Checks transactions for conflicts, in order, and appends the conflict-free ones to the log.
     fn resolve(&mut self, pending: Vec<PendingCommit>) {
         let floor = Version(self.store.oldest_version());
         let Some((payload, waiting)) = self.resolver.resolve(pending, floor, &[]) else { return };

@@ -183,7 +183,7 @@ async fn unreferenced_log_files_are_deleted() {
         Ok(())
     };
     database.run(clear).await.expect("commits");
-    // 2 MB were written to segments of 256 KiB. The first segment still has one live value.
+    // 2 MB were written to log segments of 256 KiB. The first segment still has one live value.
     engine.seal();
     wait_until(|| engine.log_files() < 8).await;
     let read = async |tx: &mut Transaction| tx.get(b"k00000").await;

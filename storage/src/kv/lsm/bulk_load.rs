@@ -11,7 +11,7 @@ use super::values;
 use crate::Result;
 use crate::kv::engine::Version;
 
-/// Level-0 runs above which the tree is compacted.
+/// The tree is compacted when level 0 has more runs than this.
 const RUNS: usize = 8;
 
 /// A tree being built. Not readable before [`BulkLoader::finish`].
@@ -23,7 +23,7 @@ pub(crate) struct BulkLoader {
 }
 
 impl BulkLoader {
-    /// Starts a tree in an empty folder, for a state at this version.
+    /// Starts a tree in an empty folder. The tree will hold the state at this version.
     pub(crate) fn begin(path: &Path, memtable_octets: u64, Version(version): Version) -> Result<Self> {
         let OpenedTree { tree, counter, .. } = LsmStore::open_tree(path, 0)?;
         Ok(Self { tree, counter, version, memtable_octets })
@@ -38,7 +38,8 @@ impl BulkLoader {
         if memtable >= self.memtable_octets { self.flush() } else { Ok(()) }
     }
 
-    /// Writes the applied position (index and term of the last log entry) and an internal pair of the engine. The tree is durable when this returns.
+    /// Writes the applied position (index and term of the last log entry) and one key-value pair that is
+    /// internal to the engine. The tree is durable when this returns.
     pub(crate) fn finish(mut self, index: u64, term: u64, internal_pair: (&[u8], &[u8])) -> Result<()> {
         let applied = AppliedPosition { index, term, version: self.version, ..AppliedPosition::default() };
         let number = item_seqno(self.version);

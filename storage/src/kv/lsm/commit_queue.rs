@@ -1,5 +1,5 @@
-//! Input queue of the commit thread: transactions, limited in octets, and events such as the outcome of
-//! earlier entries.
+//! Input queue of the commit thread. It holds transactions, up to a limit on their total size, and events
+//! such as the outcome of earlier log entries.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::kv::engine::{CommitRequest, Committed, Mutation};
 use crate::kv::range::KeyRange;
 use crate::{Error, Result, limits};
 
-/// Queued transactions, and events of type `E`, which are handled first.
+/// Queued transactions and events of type `E`. Events are handled before transactions.
 pub(crate) struct CommitQueue<E> {
     state: Mutex<CommitQueueState<E>>,
     filled: Condvar,
@@ -21,13 +21,13 @@ struct CommitQueueState<E> {
     commits: VecDeque<PendingCommit>,
     octets: usize,
     events: VecDeque<E>,
-    // The last error of flush, and the last error of compaction. While a write stall waits for one of these
-    // tasks, commits fail with its error.
+    // The last error of a flush, and the last error of a compaction. If writes are stalled waiting for a task
+    // that has failed, commits fail with that task's error.
     trouble: [Option<Error>; 2],
     is_closing: bool,
 }
 
-/// A maintenance task that must keep up, or the tree cannot take more writes.
+/// A maintenance task. If it falls behind, the tree cannot accept more writes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Maintenance {
     Flush,
@@ -48,8 +48,8 @@ pub(crate) struct PendingCommit {
 pub(crate) enum CommitError {
     /// Error for the caller.
     Error(Error),
-    /// This node is not the leader, or is no longer. Nothing was changed; the leader can commit the
-    /// transaction.
+    /// This node is not the leader, or has stopped being the leader. Nothing was changed; the leader can
+    /// commit the transaction.
     NotLeader,
 }
 
@@ -133,7 +133,7 @@ impl<E> CommitQueue<E> {
         self.state.lock().trouble[with as usize].clone()
     }
 
-    /// Lets the thread finish the queue, then ends it.
+    /// Makes the commit thread exit once it has processed the queue.
     pub(crate) fn close(&self) {
         self.state.lock().is_closing = true;
         self.filled.notify_one();
@@ -168,7 +168,7 @@ impl<E> CommitQueue<E> {
             if waiting.is_closing && waiting.commits.is_empty() && is_idle {
                 return NextAction::End;
             }
-            // Times out regularly: a write stall may end without a notification.
+            // The wait has a timeout, because a write stall may end without a notification.
             self.filled.wait_for(&mut waiting, Duration::from_millis(100));
         }
     }
@@ -180,7 +180,7 @@ impl<E> CommitQueueState<E> {
         NextAction::Refuse(self.commits.drain(..).collect(), reason)
     }
 
-    /// Takes the transactions of the next entry.
+    /// Removes from the queue the transactions that go into the next log entry.
     fn take_some(&mut self) -> Vec<PendingCommit> {
         let mut octets = 0;
         let mut taken = Vec::new();

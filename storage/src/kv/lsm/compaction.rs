@@ -18,7 +18,7 @@ const COMPACTION_STEPS: usize = 64;
 /// Target size of tables below level 0, in octets.
 const TABLE_OCTETS: u64 = 32 * 1024 * 1024;
 
-/// Compacts when woken and at intervals, until shutdown. Retries failures with backoff, because each attempt
+/// Compacts when woken and periodically, until shutdown. Retries failures with backoff, because each attempt
 /// writes a lot.
 pub(crate) fn compact<E>(store: &LsmStore, inbox: &CommitQueue<E>, bell: &WorkerSignal) {
     let strategy = Arc::new(lsm_tree::compaction::Leveled::default().with_table_target_size(TABLE_OCTETS));

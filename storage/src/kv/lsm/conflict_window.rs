@@ -1,5 +1,5 @@
-//! Conflict window: the last write version of recently written keys, by which transactions with outdated
-//! reads are rejected.
+//! Conflict window: records the version at which each recently written key was last written. It is used to
+//! reject transactions that have read outdated values.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,14 +9,14 @@ use crate::kv::engine::{CommitRequest, Mutation, Version};
 use crate::kv::range::KeyRange;
 use crate::{Error, Result, limits};
 
-/// Recent writes. Transactions that read before `floor` cannot be checked any more.
+/// Recent writes. Transactions with a read version before `floor` cannot be checked any more.
 pub(crate) struct ConflictWindow {
     floor: u64,
     /// Last version that wrote each key.
     points: BTreeMap<Bytes, u64>,
     /// Written ranges, ascending by version.
     ranges: VecDeque<(u64, KeyRange)>,
-    /// Keys written by each version, ascending.
+    /// The keys that each version wrote, in ascending order of version.
     history: VecDeque<(u64, Vec<Bytes>)>,
 }
 
@@ -26,8 +26,8 @@ impl ConflictWindow {
         Self { floor: floor.0, points: BTreeMap::new(), ranges: VecDeque::new(), history: VecDeque::new() }
     }
 
-    /// Fails with `Conflict` if anything that the transaction read has been written since, with `TooOld` if
-    /// it read before `floor`.
+    /// Fails with `Conflict` if anything that the transaction read has been written since its read version.
+    /// Fails with `TooOld` if the read version is before `floor`.
     pub(crate) fn check(&self, commit: &CommitRequest) -> Result<()> {
         let Some(Version(read)) = commit.read_version else { return Ok(()) };
         if read < self.floor {
@@ -41,7 +41,8 @@ impl ConflictWindow {
 
     /// Adds the writes of a transaction that passed the check.
     pub(crate) fn record(&mut self, Version(version): Version, commit: &CommitRequest) {
-        // Copies the keys: slices would keep the whole request of another node in memory, including values.
+        // The keys are copied, because a slice would keep the whole request from another node in memory,
+        // including its values.
         let own = |key: &Bytes| Bytes::copy_from_slice(key);
         let own_range = |range: &KeyRange| KeyRange { begin: own(&range.begin), end: own(&range.end) };
         let mut keys = Vec::with_capacity(commit.mutations.len());
@@ -72,7 +73,7 @@ impl ConflictWindow {
         }
     }
 
-    /// Drops writes up to `floor`. Transactions that read before it are `TooOld` from now on.
+    /// Drops writes up to `floor`. From now on, transactions with an earlier read version fail with `TooOld`.
     pub(crate) fn expire(&mut self, Version(floor): Version) {
         self.floor = self.floor.max(floor);
         while let Some((version, keys)) = self.history.pop_front_if(|(version, _)| *version <= floor) {
@@ -85,9 +86,9 @@ impl ConflictWindow {
         while self.ranges.pop_front_if(|(version, _)| *version <= floor).is_some() {}
     }
 
-    /// Rolls back the versions after `applied`, which were not committed and will be reused. Their keys count
-    /// as written at `applied`, so that current reads do not conflict with them. Older reads may conflict
-    /// needlessly, because the previous write versions are lost.
+    /// Rolls back the versions after `applied`, which were not committed and will be reused. The keys that
+    /// they wrote count as written at `applied`, so that current reads do not conflict with them. Older reads
+    /// may conflict needlessly, because the previous write versions are lost.
     pub(crate) fn roll_back(&mut self, Version(applied): Version) {
         self.points.values_mut().for_each(|version| *version = applied.min(*version));
         self.ranges.iter_mut().for_each(|(version, _)| *version = applied.min(*version));

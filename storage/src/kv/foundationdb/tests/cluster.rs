@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::Result;
 use crate::kv::{Database, FoundationDbConfig, FoundationDbEngine};
 
-/// Either a test double for this test alone, or a random prefix in the real cluster.
+/// Either a test double that only this test uses, or a random key prefix in the real cluster.
 pub(super) struct Cluster {
     folder: tempfile::TempDir,
     pub(super) config: FoundationDbConfig,

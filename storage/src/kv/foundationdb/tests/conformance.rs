@@ -26,7 +26,7 @@ async fn conforms() {
     };
     conformance::run_all(&make).await;
     for cluster in clusters.into_inner() {
-        // A real cluster keeps its data after the test.
+        // A real cluster keeps its data after the test, so clear the data here.
         let whole = KeyRange::new(&[0][..], &[0xff][..]);
         cluster.database().await.clear_range_in_batches(whole).await.expect("clears");
     }
