@@ -1,5 +1,5 @@
-//! SMTP server and client, message parsing, DNS, delivery and the mail queue. Contains no IMAP, POP3 or HTTP
-//! server: those are in the layer above.
+//! SMTP server and client, message parsing, DNS, delivery and the mail queue. The IMAP, POP3 and HTTP servers
+//! are not here, but in the `node` package.
 
 pub mod backup;
 pub mod checks;

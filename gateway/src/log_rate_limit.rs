@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Allows one log line per interval, and counts those that were suppressed.
+/// Allows one log line per interval, and counts the lines that were suppressed.
 #[derive(Debug)]
 pub struct LogRateLimit {
     every: Duration,
@@ -23,7 +23,8 @@ impl LogRateLimit {
         Self { every, state: Mutex::default() }
     }
 
-    /// Returns the number of lines suppressed since the last one if a line may be logged now, else `None`.
+    /// If a line may be logged now, returns the number of lines that were suppressed since the last logged
+    /// line. Otherwise returns `None`.
     pub fn allow(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock();
         if state.said.is_some_and(|said| now.saturating_duration_since(said) < self.every) {

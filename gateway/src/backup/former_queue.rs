@@ -1,5 +1,5 @@
-//! Merges the queue of a former primary region: the messages that only that region had accepted and that it
-//! had not delivered yet. After the merge they are ordinary queued mail of this installation.
+//! Merges the queue of a former primary region into this installation's queue. The merge adds the undelivered
+//! messages that only the former region had accepted. Afterwards they are ordinary queued mail.
 
 use sterna_storage::kv::record::Record as _;
 use sterna_storage::queue::{Entry, Queue};
@@ -23,8 +23,8 @@ pub struct MergedQueue {
     pub failed: u64,
 }
 
-/// Adds the messages that only `former` has queued to the queue of `here`; `queue` must be that queue. The
-/// call is idempotent. With `is_dry_run` it only counts the messages.
+/// Adds the messages that are queued only in `former` to the queue of `here`. `queue` must be the queue of
+/// `here`. The call is idempotent. With `is_dry_run` it only counts the messages.
 pub async fn merge_queue(
     former: &FormerPrimary,
     (here, queue): (&Primary, &Queue),
@@ -57,7 +57,7 @@ pub async fn merge_queue(
     }
 }
 
-/// Returns `false` if nothing is left to do for the message.
+/// Merges one queue entry. Returns `false` if the former region had already finished the entry.
 async fn merge_entry(
     former: &FormerPrimary,
     here: &Primary,

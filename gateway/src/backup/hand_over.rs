@@ -14,8 +14,8 @@ use crate::net::Drain;
 use crate::{limits, metrics};
 
 impl BackupMx {
-    /// Hands over held messages until shutdown starts. While the primary region is unavailable, probes it
-    /// instead.
+    /// Hands over held messages until shutdown starts. While the primary region is unavailable, the task only
+    /// probes that region.
     pub async fn run(self, drain: Drain) {
         tokio::select! {
             () = drain.started() => {}
@@ -50,8 +50,8 @@ impl BackupMx {
         }
     }
 
-    /// Hands over all messages that the store holds now, and returns their number. Stops at the first error
-    /// that would affect the remaining messages too.
+    /// Hands over all messages that the store holds now, and returns their number. Stops early if an error
+    /// would also affect the remaining messages.
     async fn hand_over_held(&self) -> Result<u64> {
         let (mut after, mut count, mut postponed) = (None, 0, 0);
         loop {
@@ -59,8 +59,8 @@ impl BackupMx {
             let Some(last) = page.last() else { return Ok(count) };
             after = Some(last.id);
             let due = page.into_iter().filter(|entry| !entry.held);
-            // Hand-overs start in this order. Their concurrency is limited, so the response time of the
-            // primary region sets the rate.
+            // Hand-overs start in queue order. Their concurrency is limited, so the response time of the
+            // primary region determines how fast they proceed.
             let mut results = stream::iter(due)
                 .map(|entry| async move { self.hand_over_stored(&entry).await })
                 .buffered(limits::HAND_OVERS_PARALLEL);
@@ -76,7 +76,7 @@ impl BackupMx {
         }
     }
 
-    /// Hands over a held message, and returns whether this call did so.
+    /// Loads a held message and hands it over. Returns whether this call completed the hand-over.
     async fn hand_over_stored(&self, entry: &Entry) -> Result<bool> {
         let Some(_turn) = self.inner.in_progress.begin(entry.id) else { return Ok(false) };
         if self.inner.in_progress.is_complete(entry.body) {
@@ -122,8 +122,8 @@ impl BackupMx {
         committed
     }
 
-    /// Finishes a hand-over, and returns whether the primary region has the message. If so, the message is
-    /// deleted here. After a permanent error it is set aside for the operator.
+    /// Finishes a hand-over, and returns whether the primary region has the message. If it does, the local
+    /// copy is deleted. After a permanent error the message is set aside for the operator.
     async fn end(&self, entry: &Entry, outcome: Result<()>) -> Result<bool> {
         let id = entry.id;
         match outcome {
@@ -139,8 +139,8 @@ impl BackupMx {
         }
     }
 
-    /// Deletes a message that the primary region has. If the disk is full, the deletion is postponed, so that
-    /// it does not block the hand-over of other messages.
+    /// Deletes the local copy of a message that was handed over. If the disk is full, the deletion is
+    /// postponed, so that other messages can still be handed over.
     async fn delete(&self, entry: &Entry) -> Result<()> {
         let deleted = self.inner.store.remove(entry.id).await;
         let is_postponed = matches!(deleted, Err(Error::DiskFull(_)));

@@ -1,5 +1,5 @@
-//! Messages that a backup region has accepted and the primary region does not have yet. They are kept in a
-//! separate database, in the form of a queue that no queue worker reads.
+//! Messages that a backup region has accepted but not yet handed over to the primary region. They are kept in
+//! a separate database, in the form of a queue that no queue worker reads.
 
 use std::time::Duration;
 
@@ -24,12 +24,13 @@ pub struct HoldingStore {
     queue: Queue,
 }
 
-/// What the store contains.
+/// Statistics of the holding store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HeldCounts {
-    /// All messages.
+    /// Number of held messages.
     pub messages: u64,
-    /// Messages that the primary region has refused. They are included in `messages`, and need an operator.
+    /// Number of messages that the primary region has refused. They are included in `messages`, and stay
+    /// until an operator acts.
     pub refused: u64,
     /// Age of the oldest message.
     pub oldest: Duration,
@@ -41,17 +42,17 @@ impl HoldingStore {
         Self { database, bodies, queue }
     }
 
-    /// Returns the database.
+    /// Returns the holding store's own database.
     pub fn database(&self) -> &Database {
         &self.database
     }
 
-    /// Returns the bodies.
+    /// Returns the store that contains the bodies of the held messages.
     pub fn bodies(&self) -> &BodyStore {
         &self.bodies
     }
 
-    /// Returns the messages as a queue, to list and control them.
+    /// Returns the queue that contains the held messages, so that an operator can list and manage them.
     pub fn queue(&self) -> &Queue {
         &self.queue
     }
@@ -86,7 +87,7 @@ impl HoldingStore {
         reader.read_all(0..reader.len()).await
     }
 
-    /// Deletes a message that the primary region has.
+    /// Deletes a message after it has been handed over.
     pub(super) async fn remove(&self, id: QueueId) -> Result<()> {
         match self.queue.cancel(id).await {
             Err(Error::NotFound(_)) => Ok(()),
@@ -99,7 +100,7 @@ impl HoldingStore {
         self.queue.hold(id).await
     }
 
-    /// Counts the messages. Reads every header.
+    /// Counts the messages. This reads the header record of every queue entry.
     pub async fn counts(&self) -> Result<HeldCounts> {
         let counts = self.queue.counts().await?;
         let oldest = counts.oldest.map_or(Duration::ZERO, |oldest| self.queue.now().since(oldest));

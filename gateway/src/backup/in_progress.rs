@@ -8,15 +8,15 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use sterna_storage::types::{BodyId, QueueId};
 
-/// Messages whose hand-over is in progress or complete. Clones share the lists.
+/// Messages whose hand-over is in progress or complete. Clones share their state.
 #[derive(Clone, Default)]
 pub(super) struct HandOvers(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     in_progress: HashSet<QueueId>,
-    /// Messages that the primary region has, but that cannot be deleted here yet. They are identified by body
-    /// id, because queue ids are not unique.
+    /// Messages that were handed over, but cannot be deleted here yet. They are identified by body id,
+    /// because queue ids are not unique.
     undeleted: HashSet<BodyId>,
 }
 
@@ -32,12 +32,12 @@ impl HandOvers {
         self.0.lock().in_progress.insert(id).then(|| HandOver { all: self.clone(), id })
     }
 
-    /// Returns whether the message with this body was handed over and only waits to be deleted.
+    /// Returns whether the message with this body was handed over but has not yet been deleted here.
     pub(super) fn is_complete(&self, body: BodyId) -> bool {
         self.0.lock().undeleted.contains(&body)
     }
 
-    /// Records whether a message that the primary region has is still stored here.
+    /// Records that a message was handed over. `is_stored` is true if its local copy could not be deleted.
     pub(super) fn complete(&self, body: BodyId, is_stored: bool) {
         let mut state = self.0.lock();
         if is_stored {

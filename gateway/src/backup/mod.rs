@@ -2,8 +2,9 @@
 //! handed over to the primary region at once if that region is available, and otherwise later. After the
 //! hand-over it is ordinary queued mail of the primary region.
 //!
-//! Reading order: [`HoldingStore`], [`Primary`] (the stores of the primary region as seen from here), [`BackupMx`]
-//! (accepts a message), the hand-over of held messages, the queue of a former primary region.
+//! Reading order: [`HoldingStore`], [`Primary`] (the stores of the primary region as seen from here),
+//! [`BackupMx`] (accepts a message), `hand_over` (passes held messages to the primary region), `former_queue`
+//! (merges the queue of a former primary region).
 
 mod accept;
 mod former_queue;

@@ -1,5 +1,6 @@
 //! DNS block and allow lists (RFC 5782). Only the configured answers mean "listed". Any other answer is
-//! treated as an error of the list, such as "too many queries", and switches the list off for a while.
+//! treated as an error code, such as "too many queries". After an error code the list is switched off for a
+//! while.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::dns::Resolver;
 use crate::{limits, metrics};
 
-/// Settings of a list.
+/// Settings of a DNS block list or allow list.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BlocklistConfig {
@@ -21,7 +22,7 @@ pub struct BlocklistConfig {
     pub zone: DomainName,
     /// Answers that mean "listed".
     pub listed: Vec<AddressRange>,
-    /// What a listing adds to the spam score, or subtracts for an allow list.
+    /// The amount that a listing adds to the spam score. For an allow list the amount is subtracted.
     pub score: f32,
 }
 
@@ -64,7 +65,7 @@ impl<'de> Deserialize<'de> for AddressRange {
 pub struct Listing {
     /// The list's zone.
     pub zone: String,
-    /// Its score, in tenths.
+    /// The list's score, in tenths.
     pub score_tenths: u32,
 }
 
@@ -83,14 +84,14 @@ struct ListState {
     test_at: Instant,
 }
 
-/// What a list answers about an address.
+/// A DNS list's answer for an address.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ListAnswer {
     /// The address is listed, with these return codes.
     Listed(Vec<IpAddr>),
     /// The address is not listed.
     NotListed,
-    /// A return code that is not configured in `listed`.
+    /// The list answered with a return code that is not configured in `listed`.
     Invalid(IpAddr),
     /// The lookup failed.
     Unknown,
@@ -106,7 +107,7 @@ impl Blocklists {
     }
 
     /// Tests the lists that are switched off and due for a test. Incoming mail triggers this test too, but
-    /// there may be no mail for days.
+    /// that is not enough, because days may pass without mail.
     pub(super) async fn test_switched_off(&self, resolver: &Resolver) {
         for list in &self.0 {
             let ListState { is_working, test_at } = *list.state.lock();
@@ -116,7 +117,8 @@ impl Blocklists {
         }
     }
 
-    /// Returns the lists that report this address as listed before the deadline.
+    /// Returns the DNS lists on which the address is listed. Lists that do not answer by the deadline are
+    /// left out.
     pub(super) async fn listings_until(
         &self,
         resolver: &Resolver,
@@ -233,7 +235,7 @@ mod tests {
         );
         names.add("1.2.0.192.busy.test", "A", "127.255.255.254");
         names.add("3.2.0.192.busy.test", "A", "127.0.0.2");
-        // Lists everything, since its domain belongs to somebody else.
+        // This list reports every address as listed, as happens when its domain has changed owners.
         for address in ["2.0.0.127", "1.0.0.127", "1.2.0.192", "3.2.0.192"] {
             names.add(&format!("{address}.expired.test"), "A", "127.0.0.2");
         }

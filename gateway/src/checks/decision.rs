@@ -1,4 +1,4 @@
-//! Decides on a message: a pure function of facts and settings.
+//! Decides what happens to a message. The decision is a pure function of facts and settings.
 
 use std::cmp::Reverse;
 
@@ -17,11 +17,11 @@ use crate::filters::{Scan, ScanResult};
 /// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
-    /// Its code (docs/spam-filtering.md).
+    /// The signal's code, as listed in docs/spam-filtering.md.
     pub code: String,
-    /// Its weight, in tenths.
+    /// The signal's contribution to the spam score, in tenths.
     pub score_tenths: u32,
-    /// Its category.
+    /// The signal's category.
     pub subject: Subject,
 }
 
@@ -34,13 +34,13 @@ pub enum Subject {
         /// Whether the message is refused if a signal of another category also counts against it.
         is_refusable: bool,
     },
-    /// The client.
+    /// The signal concerns the SMTP client.
     Client,
-    /// The content.
+    /// The signal concerns the message's content.
     Content,
     /// The client is on an allow list. The weight is subtracted.
     AllowList,
-    /// A rule of the domain.
+    /// The message matches a rule of the recipient's domain.
     Rule,
 }
 
@@ -55,7 +55,7 @@ pub struct Judgement {
     pub junk_score_tenths: u32,
 }
 
-/// Decides on a message. `rule` is the first of the domain's rules that the message matches.
+/// Decides what happens to a message. `rule` is the first of the domain's rules that the message matches.
 pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<MatchedRule>) -> Judgement {
     let mut judgement = decide(facts, policy);
     if let Some(rule) = rule {
@@ -69,8 +69,8 @@ pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<Match
     judgement
 }
 
-/// Overrides the judgement with the action of a rule. A rule never accepts malware, or mail that a filter has
-/// deferred.
+/// Overrides the judgement with the action of a rule. A rule cannot force the acceptance of malware or of
+/// mail that a filter has deferred.
 fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     let Judgement { verdict, signals, junk_score_tenths } = judgement;
     let is_deferred = facts.scans.iter().any(|scan| defers(&scan.result));
@@ -94,7 +94,7 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     signals.insert(0, Signal { code: rule.code, score_tenths, subject: Subject::Rule });
 }
 
-/// Decides by the score and the settings.
+/// Judges a message by its spam score and the settings, without the domain's rules.
 fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut signals = Vec::new();
     // If the author is authenticated, here or by a trusted ARC sealer, the other sender signals do not
@@ -122,7 +122,7 @@ fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     Judgement { verdict, signals, junk_score_tenths: policy.junk_score_tenths() }
 }
 
-/// Returns the action and the signal that decided.
+/// Returns the action for the message, and the signal that is given as its reason.
 fn action<'a>(
     signals: &'a [Signal],
     score_tenths: u32,
@@ -172,13 +172,14 @@ pub(super) fn is_sender_confirmed(facts: &Facts) -> bool {
     !facts.spf.is_helo && (facts.spf.result == SpfResult::Pass || is_author)
 }
 
-/// Returns whether the domain in From is confirmed, here or by a trusted server.
+/// Returns whether the domain in From is confirmed, either by this server or by a trusted ARC sealer.
 pub fn is_author_confirmed(facts: &Facts, policy: &PolicyConfig) -> bool {
     facts.dmarc.is_aligned || has_trusted_seal(facts, policy)
 }
 
-/// Returns whether a forwarded copy would be quarantined or rejected for DMARC at the next server: the
-/// author's domain has such a policy, and no valid DKIM signature is aligned with that domain.
+/// Returns whether a forwarded copy would be quarantined or rejected for DMARC at the next server. That
+/// happens if the author's domain has a policy of quarantine or reject, and no valid DKIM signature is
+/// aligned with that domain.
 pub fn fails_dmarc_elsewhere(facts: &Facts) -> bool {
     let author = &facts.dmarc.domain;
     let is_signed = facts.dkim.iter().any(|signature| {
@@ -270,7 +271,8 @@ mod tests {
     use crate::checks::facts::SpfFact;
     use crate::checks::signatures::ArcChain;
 
-    /// Facts about mail from a domain without any records, and a client with a name.
+    /// Returns the facts for mail from a domain without any DNS records, sent by a client that has a PTR
+    /// name.
     fn plain() -> Facts {
         Facts {
             client: "192.0.2.1".parse().expect("an address"),

@@ -1,4 +1,4 @@
-//! What is known about a message when its verdict is decided.
+//! The facts from which the verdict on a message is derived.
 
 use std::net::IpAddr;
 
@@ -13,11 +13,11 @@ use crate::filters::Scan;
 pub struct Facts {
     /// The client's address.
     pub client: IpAddr,
-    /// The client's name in DNS.
+    /// The client's name from reverse DNS.
     pub reverse_name: ReverseName,
-    /// SPF of the sender's domain, or of the HELO name if the sender is empty.
+    /// The SPF result for the sender's domain, or for the HELO name if the sender is empty.
     pub spf: SpfFact,
-    /// DKIM signatures, from the top.
+    /// The DKIM signatures, topmost first.
     pub dkim: Vec<DkimSignature>,
     /// DNS block lists on which the client's address is listed.
     pub listings: Vec<Listing>,
@@ -27,9 +27,10 @@ pub struct Facts {
     pub scans: Vec<Scan>,
     /// The ARC chain.
     pub arc: ArcChain,
-    /// DMARC for the domain in From. With several domains, the worst result.
+    /// The DMARC result for the domain in From. If From contains several domains, this is the worst of their
+    /// results.
     pub dmarc: DmarcOutcome,
-    /// Number of domains in From; correct mail has one.
+    /// Number of domains in From; a well-formed message has one.
     pub author_domains: usize,
     /// Whether the domain in From belongs to this system and publishes a DMARC or SPF record.
     pub is_own_domain: bool,
@@ -40,7 +41,7 @@ pub struct Facts {
 /// What the recipients of a message have in common.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Addressees {
-    /// All are `postmaster` or `abuse`, which must stay reachable (RFC 5321 §4.5.1).
+    /// All recipients are `postmaster` or `abuse`. These addresses must stay reachable (RFC 5321 §4.5.1).
     Roles,
     /// All recipients only forward to other systems, and none is `postmaster` or `abuse`.
     WithoutMailbox,
@@ -55,18 +56,18 @@ pub struct SpfFact {
     pub result: SpfResult,
     /// The domain.
     pub domain: String,
-    /// Whether it is the HELO name.
+    /// Whether `domain` is the HELO name rather than the sender's domain.
     pub is_helo: bool,
 }
 
-/// Name of an address in DNS (RFC 8601 §2.7.3).
+/// Result of the reverse DNS lookup of an IP address (RFC 8601 §2.7.3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReverseName {
     /// The PTR name, which resolves back to the address.
     Confirmed(String),
     /// There are PTR names, but none resolves back to the address.
     Mismatch,
-    /// There is no name.
+    /// The address has no PTR name.
     Missing,
     /// A lookup failed.
     TempError,

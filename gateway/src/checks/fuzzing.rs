@@ -1,4 +1,4 @@
-//! Invariants of the checks for any message. Only built for tests and fuzzing.
+//! Invariants that the checks must keep for any message. This module is built only for tests and fuzzing.
 
 use sterna_storage::types::{DomainName, Timestamp};
 

@@ -1,4 +1,4 @@
-//! Gathers the facts about a message: all lookups in parallel, with one deadline.
+//! Gathers the facts about a message. The lookups run in parallel and share one deadline.
 
 use std::net::IpAddr;
 
@@ -20,14 +20,14 @@ use crate::limits;
 use crate::message::{authors, header};
 use crate::smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 
-/// A message that was received, before it is accepted.
+/// A message that has been received but not yet accepted.
 #[derive(Debug, Clone, Copy)]
 pub struct Arrival<'a> {
     /// The queue id.
     pub id: &'a str,
     /// The client's address.
     pub client: IpAddr,
-    /// The name that the client gave.
+    /// The name that the client gave in HELO or EHLO.
     pub helo_name: &'a str,
     /// The envelope sender.
     pub sender: &'a ReversePath,
@@ -41,7 +41,7 @@ pub struct Arrival<'a> {
     pub received_field: &'a str,
     /// The message.
     pub message: &'a Bytes,
-    /// When it arrived.
+    /// When the message arrived.
     pub received: Timestamp,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
     domains
 }
 
-/// Where facts come from.
+/// The services that are queried for facts.
 pub(super) struct Sources {
     pub(super) resolver: Resolver,
     pub(super) blocklists: Blocklists,
@@ -101,7 +101,8 @@ pub(super) async fn gather(
             .unwrap_or_else(|_| failed())
     }));
     let dmarc = worst(outcomes.instrument(span("check", "dmarc")).await);
-    // If an own domain publishes neither DMARC nor SPF, its mail is not expected to be authenticated.
+    // If a domain of this system publishes neither DMARC nor SPF, its mail is not expected to be
+    // authenticated.
     let is_own_domain =
         is_own_domain && (dmarc.policy.is_some() || publishes_spf(resolver, authors, deadline).await);
     Facts {

@@ -1,5 +1,5 @@
-//! Greylisting: asks the client of a suspicious message to send it again, which most senders of spam never
-//! do. The greylist is shared by all nodes.
+//! Greylisting: defers a suspicious message, so that the client must send it again. Most senders of spam
+//! never retry. The greylist is shared by all nodes.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! Header fields that state the results of the checks, and removal of forged ones.
+//! Writes the header fields that state the results of the checks, and removes forged copies of such fields.
 
 use std::fmt::Write;
 
@@ -61,7 +61,7 @@ fn authentication_results(host: &str, facts: &Facts) -> String {
     field + "\r\n"
 }
 
-/// Returns the X-Spam-Status field in the form of SpamAssassin, which mail programs and filter rules know.
+/// Returns the X-Spam-Status field in SpamAssassin's format, which mail programs and filter rules understand.
 pub(super) fn spam_status(judgement: &Judgement) -> String {
     let is_junk = if judgement.verdict.action == Action::Accept { "No" } else { "Yes" };
     let tenths = |tenths: u32| format!("{}.{}", tenths / 10, tenths % 10);
@@ -106,7 +106,7 @@ pub(super) fn remove_forged(message: &mut Vec<u8>, names: &[DomainName]) {
     message.splice(..end, kept);
 }
 
-/// Returns whether the field's authserv-id is one of these names. Comments may precede it.
+/// Returns whether the field's authserv-id is one of `names`. Comments may precede the authserv-id.
 fn is_from(value: &[u8], names: &[DomainName]) -> bool {
     let (mut name, mut depth) = (String::new(), 0_usize);
     for one in String::from_utf8_lossy(value).chars() {
@@ -116,7 +116,7 @@ fn is_from(value: &[u8], names: &[DomainName]) -> bool {
             ';' if depth == 0 => break,
             _ if depth > 0 || one == '"' || one == '\\' => {}
             _ if one.is_whitespace() && name.is_empty() => {}
-            // A version may follow.
+            // A version number may follow the authserv-id.
             _ if one.is_whitespace() => break,
             _ => name.push(one),
         }

@@ -49,12 +49,12 @@ pub struct Judged {
     pub header: String,
     /// The client's PTR name, if that name resolves back to the client's address.
     pub client_name: Option<String>,
-    /// Whether SPF, DKIM or a trusted server confirms the domain in From.
+    /// Whether SPF, DKIM or a trusted ARC sealer confirms the domain in From.
     pub is_author_confirmed: bool,
-    /// Whether the domain in From has a DMARC policy of quarantine or reject and no aligned DKIM signature is
-    /// valid, so that a forwarded copy would fail DMARC.
+    /// Whether a forwarded copy would fail DMARC. That happens if the domain in From has a policy of
+    /// quarantine or reject, and no aligned DKIM signature is valid.
     pub fails_dmarc_elsewhere: bool,
-    /// What to report to the domain in From; `None` if it wants no reports.
+    /// Data for the DMARC report to the domain in From; `None` if that domain requests no reports.
     pub observation: Option<Observation>,
 }
 
@@ -180,7 +180,7 @@ impl Judge {
         }
     }
 
-    /// Decides by the policy and the rules of each domain.
+    /// Judges the message by the policy and the rules of each recipient domain.
     async fn decide_for(&self, facts: &Facts, arrival: Arrival<'_>) -> (Judgement, Vec<DomainVerdict>) {
         let mut domains = Vec::with_capacity(arrival.domains.len());
         for id in arrival.domains {
@@ -196,7 +196,7 @@ impl Judge {
         combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
     }
 
-    /// Removes header fields that claim to be results of this server.
+    /// Removes header fields that falsely claim to contain this server's check results.
     pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
         header_fields::remove_forged(message, &self.names);
     }

@@ -1,7 +1,7 @@
 //! Judges mail from other servers: facts are gathered in parallel, then a pure function decides.
 //!
-//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (of a domain), [`decision`], [`verdict`]; [`spf`],
-//! [`signatures`] (DKIM, ARC) and [`dmarc`] are the checks.
+//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
+//! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
 
 pub mod blocklist;
 pub mod decision;

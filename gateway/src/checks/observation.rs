@@ -1,4 +1,4 @@
-//! What DMARC reports say about a message (RFC 9990).
+//! Collects the data about a message that goes into a DMARC report (RFC 9990).
 
 use super::dmarc::{DmarcResult, Policy, ReportedPolicy};
 use super::domain_names::is_same_or_below;
@@ -96,7 +96,7 @@ fn is_report(message: &[u8]) -> bool {
     })
 }
 
-/// Returns a name of limited length without characters that are not allowed in XML.
+/// Truncates a name and makes it safe for XML.
 fn plain(name: &str) -> String {
     name.chars().filter(char::is_ascii_graphic).take(255).collect()
 }

@@ -29,40 +29,40 @@ pub struct PolicyConfig {
     pub listed_clients: ListedAction,
     /// Which mail the client must send again after a minute.
     pub greylisting: Greylisting,
-    /// Unknown recipients that a client may try within an hour; 0 means no limit.
+    /// Number of unknown recipients that a client may try within an hour; 0 means no limit.
     pub unknown_recipients: u32,
     /// DNS block lists.
     pub dnsbl: Vec<BlocklistConfig>,
     /// DNS allow lists. Their scores are subtracted.
     pub dnswl: Vec<BlocklistConfig>,
-    /// Action for junk to addresses that only forward to other systems.
+    /// Action for junk that is sent to an address that only forwards to other systems.
     pub junk_without_mailbox: UnforwardedAction,
     /// Rate limits.
     pub messages_per_hour: MessagesPerHour,
 }
 
-/// Messages that other servers may send within an hour; 0 means no limit.
+/// Number of messages that other servers may send within an hour; 0 means no limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MessagesPerHour {
-    /// From one IPv4 address or IPv6 /64.
+    /// Limit for one IPv4 address or IPv6 /64.
     pub client: u32,
-    /// From one IPv4 /24 or IPv6 /48.
+    /// Limit for one IPv4 /24 or IPv6 /48.
     pub network: u32,
-    /// From one envelope sender.
+    /// Limit for one envelope sender.
     pub sender: u32,
-    /// From the envelope senders of one domain.
+    /// Limit for all envelope senders of one domain together.
     pub sender_domain: u32,
 }
 
-/// What happens to junk for an address that only forwards: junk is not forwarded, and the address has no
-/// mailbox to store it in.
+/// What happens to junk that is sent to an address that only forwards. This needs a setting because junk is
+/// never forwarded, and the address has no mailbox to store it in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum UnforwardedAction {
-    /// It is put on hold in the queue.
+    /// The message is put on hold in the queue.
     Hold,
-    /// It is refused, unless another of its recipients has a mailbox.
+    /// The message is refused, unless another of its recipients has a mailbox.
     Refuse,
 }
 
@@ -70,7 +70,7 @@ pub enum UnforwardedAction {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Greylisting {
-    /// None.
+    /// No mail is greylisted.
     Off,
     /// Mail with a raised spam score and no SPF or DMARC pass.
     Suspicious,
@@ -80,9 +80,9 @@ pub enum Greylisting {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MalwareAction {
-    /// It is delivered to Junk.
+    /// The message is delivered to Junk.
     Junk,
-    /// It is refused.
+    /// The message is refused.
     Refuse,
 }
 
@@ -114,7 +114,7 @@ impl PolicyConfig {
         (self.junk_score * 10.0).round().clamp(10.0, 1_000.0) as u32
     }
 
-    /// Returns the policy of a domain: these settings, except for what the domain has set.
+    /// Returns the effective policy of a domain: these settings, overridden by the settings in `domain`.
     pub fn of_domain(&self, domain: &DomainPolicy) -> Self {
         let mut policy = self.clone();
         policy.dmarc_fail = domain.dmarc_fail.unwrap_or(policy.dmarc_fail);

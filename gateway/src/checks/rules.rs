@@ -15,7 +15,7 @@ use crate::message::{Part, Structure, Summary, authors, encoded_word, header};
 /// A rule that a message matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MatchedRule {
-    /// Its action.
+    /// The rule's action.
     pub action: RuleAction,
     /// The reason code, such as `attachment-rule-2`. The number is the rule's position, counted from 1.
     pub code: String,
@@ -26,14 +26,14 @@ pub struct MatchedRule {
 pub(super) struct Senders {
     /// The envelope sender.
     pub(super) envelope: Option<Address>,
-    /// Whether SPF or DMARC confirms its domain.
+    /// Whether SPF or DMARC confirms the envelope sender's domain.
     pub(super) is_envelope_confirmed: bool,
-    /// The only domain in From, if SPF or DKIM confirms it.
+    /// The domain in From, if there is exactly one and SPF or DKIM confirms it.
     pub(super) confirmed_author_domain: Option<String>,
 }
 
-/// A message as rules see it. Each part of the view is parsed when a rule first needs it, and is then reused
-/// for all domains.
+/// A message, prepared for matching against rules. Each field is computed when a rule first needs it, and is
+/// then reused for all domains.
 pub(super) struct RuleView<'m> {
     message: &'m [u8],
     section: &'m [u8],
@@ -42,7 +42,7 @@ pub(super) struct RuleView<'m> {
     /// Maps each field name in lower case to its values, one per line, normalized by `folded`. `None` if the
     /// header exceeds the parser's limits.
     fields: OnceCell<Option<HashMap<String, String>>>,
-    /// `None` if the message exceeds the parser's limits.
+    /// The file names and media types of the parts; `None` if the message exceeds the parser's limits.
     parts: OnceCell<Option<PartTypes>>,
 }
 
@@ -61,9 +61,9 @@ impl<'m> RuleView<'m> {
         Self { message, section, senders, authors, fields, parts }
     }
 
-    /// Returns the first rule that matches. A message that exceeds the limits of a rule's test counts as a
-    /// match, unless the rule's action is `Accept`. Otherwise a sender could evade any rule by padding the
-    /// message.
+    /// Returns the first rule that matches. If a message is too large or complex to be tested against a rule,
+    /// the rule counts as matched, so that a sender cannot evade it by padding the message. Rules with the
+    /// action `Accept` never match such a message.
     pub(super) fn first_match(&self, rules: &[MailRule]) -> Option<MatchedRule> {
         let (rule, number) = rules.iter().zip(1..).find(|(rule, _)| match &rule.test {
             RuleTest::Sender(patterns) => self.has_sender(patterns, rule.action),
@@ -147,7 +147,7 @@ fn part_types(message: &[u8]) -> Option<PartTypes> {
     Some(types)
 }
 
-/// Returns the last 127 octets of a name, which is the maximum length of a registered type name
+/// Returns the last 127 octets of a name. A registered media type name is never longer than that
 /// (RFC 6838 §4.2).
 fn last_octets(name: &str) -> &str {
     &name[name.floor_char_boundary(name.len().saturating_sub(127))..]

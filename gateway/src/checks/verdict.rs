@@ -9,23 +9,23 @@ use sterna_storage::types::DomainId;
 pub struct Verdict {
     /// What happens to the message.
     pub action: Action,
-    /// Code of the fact that decided, such as `dmarc-fail` (docs/spam-filtering.md).
+    /// Code of the signal that determined the action, such as `dmarc-fail` (docs/spam-filtering.md).
     pub reason: String,
     /// The spam score, in tenths.
     pub score_tenths: u32,
-    /// Whether SPF or DMARC confirms the envelope sender, so that reports to it reach the true sender.
+    /// Whether SPF or DMARC confirms the envelope sender, in which case a DSN reaches the real sender.
     pub is_sender_confirmed: bool,
     /// Result of the virus scanner.
     pub virus_scan: VirusScan,
 }
 
-/// The verdict for the recipients in one domain, where the domain's policy leads to a verdict that differs
-/// from the message's verdict.
+/// The verdict for the recipients in one domain. It exists only if the domain's policy leads to a verdict
+/// other than the message's overall verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainVerdict {
     /// The domain.
     pub domain: DomainId,
-    /// Its verdict.
+    /// The verdict for recipients in that domain.
     pub verdict: Verdict,
     /// The X-Spam-Status field for the copies in this domain, with the final CRLF.
     pub spam_status: String,
@@ -45,7 +45,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// Returns the name in metrics.
+    /// Returns the action's name for metrics.
     pub fn name(self) -> &'static str {
         match self {
             Self::Accept => "accept",

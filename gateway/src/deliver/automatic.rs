@@ -19,11 +19,11 @@ pub struct AutomaticMail {
     pub to: SmtpAddress,
     /// The message, in US-ASCII.
     pub message: Bytes,
-    /// Its DKIM-Signature fields.
+    /// The message's DKIM-Signature fields.
     pub signatures: String,
-    /// The domain whose key encrypts it.
+    /// The domain that provides the key for encrypting the stored message.
     pub body_domain: DomainId,
-    /// When it was written, by the wall clock.
+    /// When the message was written, by the wall clock.
     pub written: Timestamp,
 }
 

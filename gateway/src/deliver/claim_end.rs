@@ -1,5 +1,5 @@
-//! Backoff for the commit that ends a claim on a queue entry. The commit is retried without limit, because a
-//! claim that is not ended blocks the entry until this node stops.
+//! Backoff for the commit that ends a claim on a queue entry. The commit is retried without limit, because
+//! the entry would otherwise stay claimed until this node stops.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Expands resolved addresses to recipients without duplicates. This module does no I/O.
+//! Expands resolved addresses into a list of distinct recipients. This module does no I/O.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub struct ResolvedRecipient {
     pub notify: Option<Notify>,
     /// Local accounts that receive the message.
     pub accounts: Vec<Arc<Account>>,
-    /// Remote addresses that receive the message: the address itself, or those it forwards to.
+    /// Remote addresses that receive the message: `address` itself, or its forwarding targets.
     pub remote_addresses: Vec<SmtpAddress>,
     /// The entries of `remote_addresses` that are groups. The queue sends the message to their members.
     pub groups: Vec<Arc<AddressGroup>>,
@@ -78,8 +78,8 @@ impl ResolvedRecipient {
     }
 }
 
-/// Returns each account and each remote address once, in order. Each gets the ORCPT and NOTIFY of the first
-/// RCPT that resolves to it.
+/// Returns each account and each remote address once, in order. Each recipient takes its ORCPT and NOTIFY
+/// from the first RCPT that resolves to that recipient.
 pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
     let (mut accounts, mut elsewhere) = (HashSet::new(), HashSet::new());
     let mut recipients = Vec::with_capacity(wanted.len());
@@ -100,7 +100,7 @@ pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
     recipients
 }
 
-/// Returns which of the expanded recipients get the message through another address.
+/// Returns, for each RCPT address that forwards mail, the positions of its remote targets in `recipients`.
 pub fn forwards(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
     let remote =
         recipients.iter().zip(0..).filter(|(recipient, _)| recipient.target == DeliveryTarget::Remote);
@@ -117,8 +117,9 @@ pub fn forwards(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<F
     wanted.iter().filter_map(forward).collect()
 }
 
-/// Returns the domain that provides the body's encryption key: the first local recipient's, so that its copy
-/// can share the stored body. `None` without local recipients: the caller then uses the sender's domain.
+/// Returns the domain that provides the body's encryption key. This is the domain of the first local
+/// recipient, so that this recipient's copy can share the stored body. Returns `None` if there are no local
+/// recipients; the caller then uses the sender's domain.
 pub fn body_key_domain(recipients: &[Recipient]) -> Option<DomainId> {
     recipients.iter().find_map(|recipient| match recipient.target {
         DeliveryTarget::Local { domain, .. } => Some(domain),

@@ -1,4 +1,5 @@
-//! Delivery failures for a recipient, in one form for both storage errors and other servers' replies.
+//! The failure of a delivery to one recipient. Storage errors and the replies of other servers are both
+//! converted to this type.
 
 use sterna_storage::Error;
 
@@ -6,7 +7,7 @@ use super::storage_reply;
 use crate::limits;
 use crate::smtp::codec::PeerReply;
 
-/// Why a recipient was not delivered.
+/// Why the message was not delivered to a recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecipientFailure {
     /// Whether a retry may succeed.
@@ -41,13 +42,13 @@ impl RecipientFailure {
         Self { is_temporary, status, text: reply_excerpt(reply), host: Some(host.to_owned()) }
     }
 
-    /// Returns the same failure as a final one.
+    /// Converts the failure to a permanent failure.
     #[must_use]
     pub fn into_permanent(self) -> Self {
         Self { is_temporary: false, status: self.status.replacen('4', "5", 1), ..self }
     }
 
-    /// Returns the same failure as a temporary one.
+    /// Converts the failure to a temporary failure.
     #[must_use]
     pub fn into_temporary(self) -> Self {
         Self { is_temporary: true, status: self.status.replacen('5', "4", 1), ..self }
@@ -55,7 +56,8 @@ impl RecipientFailure {
 }
 
 impl From<&Error> for RecipientFailure {
-    /// Only `NotFound` is permanent: the account is gone.
+    /// Converts a storage error. Only `NotFound` is a permanent failure, because it means that the account is
+    /// gone.
     fn from(error: &Error) -> Self {
         let reply = storage_reply::reply_for(error);
         let status = reply.enhanced().map_or_else(|| "4.3.0".to_owned(), |enhanced| enhanced.to_string());

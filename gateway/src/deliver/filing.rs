@@ -1,12 +1,12 @@
-//! Where a recipient's mail filter script files a message. Stored with queued mail, so these types never
-//! change: later additions are new fields of the envelope.
+//! Records where a recipient's mail filter script files a message. These types are stored with queued mail,
+//! so they must never change. Add new data as new fields of the envelope instead.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage::types::{AccountId, Flags, Keyword, MailboxId, SystemFlag, SystemFlags};
 
 use crate::sieve::HeaderEdit;
 
-/// The copies that a script files for one account, which replace the default copy in INBOX. If there are no
+/// The copies that a script files for one account. They replace the default copy in INBOX. If there are no
 /// copies, the message is discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filing {
@@ -14,11 +14,11 @@ pub struct Filing {
     pub account: AccountId,
     /// The copies.
     pub copies: Vec<FiledCopy>,
-    /// Changes of the header.
+    /// The script's changes to the header.
     pub edits: Vec<HeaderChange>,
 }
 
-/// One copy.
+/// One copy of the message that a script has filed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FiledCopy {
     /// The mailbox; `None` for the default mailbox (INBOX or Junk).

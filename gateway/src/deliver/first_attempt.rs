@@ -18,7 +18,7 @@ pub(super) struct QueuedMessage {
     pub(super) claim: Claim,
     pub(super) envelope: Envelope,
     pub(super) octets: Bytes,
-    /// Reserved for `octets`.
+    /// The memory reservation for `octets`.
     pub(super) memory: Option<Reservation>,
 }
 
@@ -51,7 +51,8 @@ async fn end_claim(queue: &Queue, claim: &Claim, envelope: &Envelope) {
     }
 }
 
-/// Returns when the entry is due for the queue worker: at once, unless only retries are left.
+/// Returns when the entry is due for the queue worker. It is due at once, unless all remaining recipients are
+/// waiting for a retry.
 fn next_due(envelope: &Envelope, at_once: Timestamp) -> Timestamp {
     let unfinished = envelope.recipients.iter().filter(|one| !one.is_final() || !one.reported);
     let due = unfinished.map(|one| if one.is_final() { at_once } else { one.next_attempt });

@@ -1,6 +1,6 @@
 //! Passes new queue entries to the worker of this node, already claimed. This saves the scan for due entries
-//! and the commit that would claim them. If the worker is not running or has fallen behind, entries wait in
-//! the queue for any node.
+//! and the commit that would claim them. If the worker is not running or has fallen behind, entries stay in
+//! the queue unclaimed, and any node may take them.
 
 use parking_lot::Mutex;
 use sterna_storage::queue::Claim;

@@ -15,8 +15,8 @@ pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address
     }
 }
 
-/// Records the failed recipients of a mailing list message as bounces, before they are reported to the list's
-/// owners.
+/// Records the failed recipients of a mailing list message as bounces, before the failures are reported to
+/// the list's owners.
 pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
     for (position, recipient) in envelope.recipients.iter().enumerate() {
         if recipient.state != RecipientState::Failed || recipient.reported {

@@ -1,6 +1,6 @@
 //! Keeps queue ids unique. An id consists of a millisecond timestamp and 36 random bits, so two messages can
-//! draw the same id. The first message to be queued reserves it. The id stays reserved after the message is
-//! delivered, since the operation ids of its copies are derived from it.
+//! draw the same id. The first message to be queued reserves the id. The reservation outlasts the delivery,
+//! because the operation ids of the message's copies are derived from the queue id.
 
 use sterna_storage::kv::{Transaction, idempotency};
 use sterna_storage::limits::OPERATION_RETENTION;
@@ -8,7 +8,8 @@ use sterna_storage::queue::Entry;
 use sterna_storage::types::{BodyId, OperationId, QueueId};
 use sterna_storage::{Error, Result};
 
-/// Returns the operation that queues a message under this id. Its result is the message's body id.
+/// Returns the id of the operation that queues a message under this queue id. The operation's stored result
+/// is the message's body id.
 pub(super) fn reservation(id: QueueId) -> OperationId {
     // The label is part of stored operation ids: do not rename it.
     OperationId::derived(&[b"accept", &id.0])
@@ -25,7 +26,7 @@ pub async fn reserve(tx: &mut Transaction, entry: &Entry) -> Result<()> {
     idempotency::store_result(tx, operation, until, &entry.body)
 }
 
-/// Returns the error for an id that another message has.
+/// Returns the error for a queue id that another message already uses.
 pub(super) fn taken(id: QueueId) -> Error {
     Error::Exists(format!("queue id {id}").into())
 }

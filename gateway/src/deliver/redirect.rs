@@ -9,15 +9,15 @@ use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::failure::RecipientFailure;
 use crate::smtp::codec::{MailDomain, SmtpAddress};
 
-/// Reason in the queue for a recipient that a redirect has made unnecessary.
+/// Failure text for a recipient that is redirected to an address that is already a recipient of the message.
 const DUPLICATE: &str = "redirected to an address that is a recipient already";
 
-/// Where the mail goes.
+/// The new destination of redirected mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RedirectTarget {
-    /// To this address.
+    /// The mail goes to this address.
     Address(SmtpAddress),
-    /// To the same local part in this domain.
+    /// The mail goes to the recipient's local part in this domain.
     Domain(DomainName),
 }
 
@@ -37,15 +37,15 @@ impl FromStr for RedirectTarget {
 /// A recipient that was replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Redirected {
-    /// Its address before.
+    /// The recipient's previous address.
     pub from: SmtpAddress,
-    /// Its address now.
+    /// The recipient's new address.
     pub to: SmtpAddress,
 }
 
 impl RedirectTarget {
-    /// Replaces the waiting recipients that `is_selected` accepts, and makes them due at `now`. An address gets the
-    /// message once, however many recipients lead to it.
+    /// Replaces the waiting recipients that `is_selected` accepts, and makes them due at `now`. If several
+    /// recipients are redirected to the same address, that address gets the message only once.
     pub fn apply(
         &self,
         envelope: &mut Envelope,
@@ -75,7 +75,7 @@ impl RedirectTarget {
             *recipient = Recipient { original: recipient.original.take(), notify: recipient.notify, ..new };
             if !served.insert(to) {
                 // The duplicate is marked as failed. If it were `Delivered`, a later redirect would conclude
-                // that the address has the message.
+                // that the message has already reached the address.
                 envelope.record_failure(at, RecipientFailure::permanent("5.0.0", DUPLICATE, None), now);
                 envelope.recipients[at].reported = true;
             }
@@ -98,7 +98,8 @@ mod tests {
     use super::*;
     use crate::deliver::envelope::Origin;
 
-    /// Returns the addresses that still wait after the recipients in `old.test` were redirected.
+    /// Redirects the recipients in `old.test` to `target`, and returns the addresses that are still
+    /// undelivered.
     fn waiting_after(target: &str) -> Vec<String> {
         let now = Timestamp::from_secs(1);
         let recipient =

@@ -1,4 +1,4 @@
-//! Signs messages with the DKIM keys that the directory has for a domain.
+//! Signs messages with a domain's DKIM keys, which are stored in the directory.
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use sterna_storage::types::DomainName;
 
 use crate::message::{dkim, offload};
 
-/// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`; empty if it has no
-/// keys here. If a key is not usable, the message is sent without a signature and the error is logged for the
-/// administrator.
+/// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
+/// empty if this server has no keys for that domain. If a key is not usable, the message is sent without a
+/// signature and the error is logged for the administrator.
 pub async fn sign(
     directory: &Directory,
     signers: &dkim::SignerCache,

@@ -1,5 +1,5 @@
-//! DNS lookups for the ordered mail hosts of a domain and for the checks of incoming mail. Also dynamic DNS
-//! updates, which publish ACME challenges and the records of mail domains.
+//! DNS lookups, which find the mail hosts of a domain and support the checks of incoming mail. The module
+//! also sends dynamic DNS updates, which publish ACME challenges and the records of mail domains.
 
 mod mx;
 mod name_servers;

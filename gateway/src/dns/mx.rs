@@ -1,4 +1,4 @@
-//! Orders the mail hosts of a domain (RFC 5321 §5.1, RFC 7505), without lookups.
+//! Orders the mail hosts of a domain (RFC 5321 §5.1, RFC 7505). This module does no lookups.
 
 use rand::Rng;
 use rand::seq::SliceRandom;
@@ -10,16 +10,17 @@ use crate::limits;
 pub struct MxRecord {
     /// Hosts with lower values are tried first.
     pub preference: u16,
-    /// The host in lower case, without the final dot; empty for the root, which accepts no mail (RFC 7505).
+    /// The host in lower case, without the final dot. It is empty for a null MX, which means that the domain
+    /// accepts no mail (RFC 7505).
     pub host: String,
 }
 
 /// Hosts in the order to try them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostOrder {
-    /// Not empty; at most [`limits::MX_HOSTS`].
+    /// The host names: at least one, and at most [`limits::MX_HOSTS`].
     pub hosts: Vec<String>,
-    /// Whether these are all hosts; `false` if some were cut off.
+    /// Whether `hosts` is complete; `false` if hosts beyond the limit were left out.
     pub is_complete: bool,
 }
 
@@ -55,8 +56,8 @@ impl RouteError {
 }
 
 /// Orders the MX records of `domain` by preference, and records with equal preference at random. If `is_own`
-/// matches a host, keeps only hosts with a lower preference value, which prevents loops. Without records the
-/// domain itself is the host.
+/// recognizes a host as this server, only hosts with a lower preference value are kept, in order to prevent
+/// mail loops. If there are no MX records, the domain itself is the host.
 pub fn order_hosts(
     domain: &str,
     mut exchanges: Vec<MxRecord>,

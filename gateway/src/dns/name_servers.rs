@@ -24,7 +24,7 @@ const PORT: u16 = 53;
 /// Where the addresses of the name servers come from.
 #[derive(Debug, Clone)]
 pub(super) enum ServerSource {
-    /// The configuration.
+    /// The addresses are set in the configuration.
     Fixed(Vec<SocketAddr>),
     /// A file such as `/etc/resolv.conf`. A lookup reloads the file if it was last read more than
     /// [`limits::DNS_FILE_AGE`] ago.
@@ -36,7 +36,7 @@ pub(super) struct NameServers {
     source: ServerSource,
     /// Options for one query to one server.
     options: ResolverOpts,
-    /// How often servers that did not answer are asked again.
+    /// Number of retries for servers that did not answer.
     retries: usize,
     current: ArcSwap<ServerList>,
     /// When the file was last read.
@@ -52,7 +52,7 @@ struct ServerList {
 
 struct NameServer {
     resolver: TokioResolver,
-    /// When a query last got no answer.
+    /// The last time that a query to this server got no answer.
     silent_at: Mutex<Option<Instant>>,
 }
 
@@ -118,7 +118,8 @@ impl NameServers {
     pub(super) async fn lookup(&self, name: &Name, kind: RecordType) -> Result<Lookup, NetError> {
         let list = self.current().await;
         let mut asked: Vec<&NameServer> = list.servers.iter().collect();
-        // Silent servers go last. The sort is stable, so the configured order is otherwise kept.
+        // Servers that recently failed to answer are asked last. The sort is stable, so the configured order
+        // is otherwise kept.
         asked.sort_by_key(|server| server.is_silent());
         let mut failure = NetError::NoConnections;
         for _ in 0..=self.retries {
@@ -184,7 +185,7 @@ fn named_servers(text: &[u8]) -> Vec<SocketAddr> {
     let server = |line: &str| -> Option<SocketAddr> {
         let address = line.strip_prefix("nameserver")?;
         let address = address.strip_prefix([' ', '\t'])?.split_ascii_whitespace().next()?;
-        // A link-local address may have a zone.
+        // A link-local address may have a zone index, as in `fe80::1%eth0`.
         let address: IpAddr = address.split('%').next()?.parse().ok()?;
         Some(SocketAddr::new(address, PORT))
     };

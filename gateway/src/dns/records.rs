@@ -26,9 +26,9 @@ pub type Records<T> = Result<Vec<T>, LookupError>;
 pub struct CaaRecord {
     /// Whether a certificate authority that does not understand the tag must refuse to issue certificates.
     pub is_critical: bool,
-    /// In lower case, such as `issue`.
+    /// The property tag in lower case, such as `issue`.
     pub tag: String,
-    /// As published; it may contain control characters.
+    /// The property value as published. It may contain control characters.
     pub value: String,
 }
 
@@ -42,7 +42,8 @@ impl Resolver {
         self.records(name, RecordType::TXT, text).await
     }
 
-    /// Returns the hosts of a name's MX records in lower case, without the final dot; empty for the root.
+    /// Returns the hosts of a name's MX records in lower case, without the final dot. The root (`.`) is
+    /// returned as an empty string.
     pub async fn mx_hosts(&self, name: &str) -> Records<String> {
         let host = |data: &RData| match data {
             RData::MX(record) => Some(host_name(&record.exchange)),
@@ -51,7 +52,8 @@ impl Resolver {
         self.records(name, RecordType::MX, host).await
     }
 
-    /// Returns the hosts of a name's SRV records in lower case, without the final dot; empty for the root.
+    /// Returns the hosts of a name's SRV records in lower case, without the final dot. The root (`.`) is
+    /// returned as an empty string.
     pub async fn service_hosts(&self, name: &str) -> Records<String> {
         let host = |data: &RData| match data {
             RData::SRV(record) => Some(host_name(&record.target)),
@@ -60,7 +62,7 @@ impl Resolver {
         self.records(name, RecordType::SRV, host).await
     }
 
-    /// Returns the CAA records of a name, not those of its parents.
+    /// Returns the CAA records of exactly this name. Parent domains are not searched.
     pub async fn caa(&self, name: &str) -> Records<CaaRecord> {
         let record = |data: &RData| match data {
             RData::CAA(record) => Some(CaaRecord {
@@ -123,9 +125,9 @@ impl Resolver {
         }
     }
 
-    /// Tests the name servers with a query for the root zone, which every resolver can answer. A timeout
-    /// alone does not prove that they are down: the authoritative servers of the queried domain may be the
-    /// ones that do not answer.
+    /// Tests the name servers with a query for the root zone, which every resolver can answer. The timeout of
+    /// another query does not prove that the name servers are down, because the cause may be the
+    /// authoritative servers of the queried domain.
     fn test_name_servers(&self) {
         if !self.silence.begin_test() {
             return;

@@ -20,7 +20,8 @@ use crate::limits;
 #[derive(Debug, Clone, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsConfig {
-    /// Name servers, queried over UDP and TCP, in this order. If empty, those of the system.
+    /// Name servers, queried over UDP and TCP, in this order. If the list is empty, the system's name servers
+    /// are used.
     pub servers: Vec<SocketAddr>,
     /// Timeout for one server, in milliseconds.
     pub timeout_ms: u64,
@@ -28,7 +29,8 @@ pub struct DnsConfig {
     pub retries: usize,
     /// Whether to use IPv6 addresses of mail hosts.
     pub ipv6: bool,
-    /// Whether mail may be sent to loopback addresses: for tests, and for filters on this machine.
+    /// Whether mail may be sent to loopback addresses. This is needed for tests, and for filters on this
+    /// machine.
     pub loopback: bool,
 }
 
@@ -48,7 +50,8 @@ pub struct DnsError(String);
 pub struct MailHost {
     /// The host's name.
     pub host: String,
-    /// Not empty; at most [`limits::HOST_ADDRESSES`]; IPv6 and IPv4 alternate.
+    /// The host's addresses, with IPv6 and IPv4 alternating: at least one, and at most
+    /// [`limits::HOST_ADDRESSES`].
     pub addresses: Vec<IpAddr>,
 }
 
@@ -57,7 +60,8 @@ pub struct MailHost {
 pub struct MailHosts {
     /// Hosts in the order to try them (RFC 5321 §5.1); not empty.
     pub targets: Vec<MailHost>,
-    /// `false` if a lookup failed or the domain has more than [`limits::MX_HOSTS`] hosts.
+    /// Whether `targets` is complete; `false` if a lookup failed or the domain has more than
+    /// [`limits::MX_HOSTS`] hosts.
     pub is_complete: bool,
 }
 
@@ -72,7 +76,7 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    /// Uses `/etc/resolv.conf` if no servers are given. Sends no queries.
+    /// Creates a resolver without sending queries. It uses `/etc/resolv.conf` if no servers are configured.
     pub fn new(config: &DnsConfig) -> Result<Self, DnsError> {
         let source = match config.servers.as_slice() {
             [] => ServerSource::File("/etc/resolv.conf".into()),
@@ -189,13 +193,15 @@ impl Resolver {
         }
     }
 
-    /// Returns whether mail may be sent to this address. Excludes loopback unless configured: spammers'
-    /// domains point there, and this server would connect to itself.
+    /// Returns whether mail may be sent to this address. Loopback addresses are excluded unless the
+    /// `loopback` setting allows them, because spammers' domains point to loopback and this server would
+    /// connect to itself.
     pub fn is_usable(&self, address: IpAddr) -> bool {
         self.is_possible(address) && (self.loopback || !address.to_canonical().is_loopback())
     }
 
-    /// Returns whether a mail server can have this address.
+    /// Returns `false` for unspecified and multicast addresses, and for IPv6 addresses if IPv6 is switched
+    /// off.
     fn is_possible(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         !address.is_unspecified() && !address.is_multicast() && (self.ipv6 || address.is_ipv4())

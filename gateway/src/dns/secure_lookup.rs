@@ -71,7 +71,7 @@ fn query_name(name: &str) -> Option<Name> {
     if name == "." { Some(Name::root()) } else { dns_name(name) }
 }
 
-/// Asks over TCP, since signed answers are long. Returns the answer and its length.
+/// Sends a query over TCP, because signed answers are long. Returns the answer and its length.
 async fn ask(server: SocketAddr, name: Name, kind: RecordType) -> io::Result<(Message, u16)> {
     let mut question = Message::query();
     question.add_query(Query::query(name, kind));
@@ -92,8 +92,8 @@ async fn ask(server: SocketAddr, name: Name, kind: RecordType) -> io::Result<(Me
     }
 }
 
-/// Returns the answer and its time to live, or `None` for an error response. A failed validation is reported
-/// as SERVFAIL, and so is an error too.
+/// Returns the answer and its time to live, or `None` for an error response. A failed validation also yields
+/// `None`, because name servers report it as SERVFAIL.
 fn read(answer: &Message, kind: RecordType) -> Option<(ValidatedAnswer, Duration)> {
     if !matches!(answer.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain) {
         return None;

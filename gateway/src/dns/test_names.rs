@@ -14,7 +14,7 @@ use super::{DnsConfig, Resolver};
 /// lookups of any type fail.
 type TestRecord = Option<(RecordType, Option<RData>)>;
 
-/// Records by name in lower case.
+/// The records, keyed by their name in lower case.
 #[derive(Default)]
 pub(crate) struct TestNames(HashMap<String, Vec<TestRecord>>);
 
@@ -66,7 +66,7 @@ impl TestNames {
         Resolver::new(&config).expect("a resolver")
     }
 
-    /// Returns a resolver that uses loopback addresses of hosts too.
+    /// Starts the server and returns a resolver that also accepts mail hosts at loopback addresses.
     pub(crate) async fn resolver_with_loopback(self) -> Resolver {
         let (servers, loopback) = (vec![self.start().await], true);
         let config = DnsConfig { servers, loopback, timeout_ms: 10_000, ..DnsConfig::default() };

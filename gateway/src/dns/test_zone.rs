@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, UdpSocket};
 
 /// Answers queries for `test.` until it is dropped.
 pub(crate) struct TestZone {
-    /// Its address, for UDP and TCP.
+    /// The server's address, for both UDP and TCP.
     pub(crate) address: SocketAddr,
     _server: Server<Catalog>,
 }
@@ -36,7 +36,8 @@ impl TestZone {
         let udp = UdpSocket::bind("127.0.0.1:0").await.expect("loopback");
         let address = udp.local_addr().expect("bound");
         server.register_socket(udp);
-        // The port is free for UDP. If it is taken for TCP, answers that need TCP are not tested.
+        // The port was chosen for UDP, so it may be in use for TCP. In that case the server answers only over
+        // UDP.
         if let Ok(tcp) = TcpListener::bind(address).await {
             server.register_listener(tcp, Duration::from_secs(5), 4096);
         }

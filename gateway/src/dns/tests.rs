@@ -1,4 +1,4 @@
-//! Tests of the order of hosts without DNS, and of lookups at a real name server.
+//! Tests the ordering of mail hosts, which needs no DNS, and lookups against a real name server.
 
 use std::net::SocketAddr;
 

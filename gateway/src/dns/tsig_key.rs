@@ -1,4 +1,5 @@
-//! The key with which DNS updates are signed (TSIG, RFC 8945), in the forms that name servers' tools print.
+//! Parses the key with which DNS updates are signed (TSIG, RFC 8945). It accepts the formats that the tools
+//! of BIND and Knot DNS print.
 
 use std::str::FromStr;
 
@@ -8,7 +9,7 @@ use hickory_resolver::proto::rr::rdata::tsig::TsigAlgorithm;
 use hickory_resolver::proto::rr::{Name, TSigner};
 use zeroize::Zeroizing;
 
-/// How far the clocks of both servers may differ, in seconds (RFC 8945 §10).
+/// Maximum difference between this server's clock and the name server's, in seconds (RFC 8945 §10).
 const FUDGE_SECONDS: u16 = 300;
 
 /// A TSIG key with its name and algorithm.

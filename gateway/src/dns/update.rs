@@ -18,7 +18,7 @@ use crate::net::with_timeout;
 /// Time to live of the records, in seconds. It is short, because each record is read only once.
 const TTL: u32 = 60;
 
-/// Changes records at the primary name server of their zones.
+/// A client that changes DNS records at their primary name server.
 #[derive(Clone)]
 pub struct DnsUpdater {
     server: SocketAddr,
@@ -36,12 +36,12 @@ pub enum UpdateError {
     Refused {
         /// Address of the server.
         server: SocketAddr,
-        /// What it was asked for.
+        /// Description of the refused request.
         request: String,
-        /// Its response code.
+        /// The server's response code.
         code: ResponseCode,
     },
-    /// The server knows no zone with this name.
+    /// The server has no zone that contains this name.
     #[error("name server {0} has no zone for {1}")]
     NoZone(SocketAddr, Name),
     /// The answer is malformed, or not signed with the key.
@@ -56,18 +56,18 @@ pub enum UpdateError {
 }
 
 impl DnsUpdater {
-    /// Creates a client of the server, which must accept updates with this key.
+    /// Creates a client for `server`, which must accept updates that are signed with `key`.
     pub fn new(server: SocketAddr, key: TsigKey) -> Self {
         Self { server, key }
     }
 
-    /// Adds a TXT record. Other records of the name stay.
+    /// Adds a TXT record. Other records of the same name are kept.
     pub async fn add_txt(&self, name: &str, value: &str) -> Result<(), UpdateError> {
         let (records, zone) = self.prepare(name, value).await?;
         self.update(update_message::append(records, zone, false, false), name).await
     }
 
-    /// Deletes a TXT record. Succeeds if there is none.
+    /// Deletes a TXT record. Also succeeds if the record does not exist.
     pub async fn delete_txt(&self, name: &str, value: &str) -> Result<(), UpdateError> {
         let (records, zone) = self.prepare(name, value).await?;
         self.update(update_message::delete_by_rdata(records, zone, false), name).await
@@ -83,7 +83,7 @@ impl DnsUpdater {
         Ok((records, zone))
     }
 
-    /// Sends a query, and returns its answer unless that is an error.
+    /// Sends a query and returns the answer. Fails if the answer is an error response.
     pub(super) async fn query(&self, name: &Name, kind: RecordType) -> Result<Message, UpdateError> {
         let mut question = Message::query();
         question.add_query(Query::query(name.clone(), kind));
@@ -95,7 +95,8 @@ impl DnsUpdater {
         Ok(answer)
     }
 
-    /// Asks the server for the zone that contains the name: it answers with the SOA record of the zone.
+    /// Asks the server for the zone that contains the name. The zone is taken from the SOA record in the
+    /// answer.
     pub(super) async fn zone(&self, name: &Name) -> Result<Name, UpdateError> {
         let answer = self.query(name, RecordType::SOA).await?;
         let soa = answer
@@ -132,7 +133,7 @@ impl DnsUpdater {
             .map_err(|error: DecodeError| UpdateError::Answer(self.server, error.to_string()))
     }
 
-    /// Sends a message over TCP and returns the answer. On the wire each is prefixed with its length
+    /// Sends a message over TCP and returns the answer. On the wire each message is prefixed with its length
     /// (RFC 1035 §4.2.2).
     async fn exchange(&self, message: &Message) -> Result<Vec<u8>, UpdateError> {
         let octets = message.to_bytes().map_err(|error| UpdateError::Record(error.to_string()))?;

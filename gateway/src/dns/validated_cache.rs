@@ -14,7 +14,8 @@ use crate::limits::{DNS_CACHE_AGE, DNS_CACHE_NEGATIVE_AGE, DNS_VALIDATED_OCTETS}
 /// An answer and whether it can be trusted. A failed validation is an error, not an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValidatedAnswer {
-    /// Whether the name server has validated it. `false` where zones are not signed.
+    /// Whether the name server has validated the answer with DNSSEC. It is `false` for zones that are not
+    /// signed.
     pub is_secure: bool,
     /// The records; empty if there are none, or no such name.
     pub records: Vec<RData>,
@@ -35,7 +36,7 @@ pub(super) struct CachedAnswer {
     pub(super) octets: u16,
 }
 
-/// The answers. Clones share them.
+/// The cache of answers. Clones share their entries.
 #[derive(Clone)]
 pub(super) struct ValidatedCache(Cache<ServerQuery, CachedAnswer>);
 

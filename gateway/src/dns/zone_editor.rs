@@ -10,7 +10,7 @@ use super::update::{DnsUpdater, UpdateError};
 /// Longest string in a TXT record (RFC 1035 §3.3.14).
 const STRING_OCTETS: usize = 255;
 
-/// The types of records that can be changed. SOA, NS and addresses are not among them.
+/// The types of records that can be changed. SOA, NS and address records cannot be changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordKind {
     /// MX
@@ -24,7 +24,7 @@ pub enum RecordKind {
 }
 
 impl RecordKind {
-    /// Returns the kind that has this name in a zone file.
+    /// Parses a record type as it is written in a zone file, such as `MX`.
     pub fn named(name: &str) -> Option<Self> {
         let all = [Self::Exchange, Self::Text, Self::Service, Self::Alias];
         all.into_iter().find(|kind| kind.record_type().to_string() == name)
@@ -48,10 +48,10 @@ impl RecordKind {
     }
 }
 
-/// What a zone has for a name and type.
+/// The content of a zone for one name and record type.
 #[derive(Debug)]
 pub enum ZoneContent {
-    /// Its records, which may be none.
+    /// The records of this name and type. The set may be empty.
     Records(PublishedSet),
     /// The name belongs to another zone.
     OtherZone,
@@ -98,7 +98,8 @@ pub struct SetChange {
     pub delete: Vec<String>,
     /// Values to add.
     pub add: Vec<String>,
-    /// Time to live of a new set. An existing set keeps its own, since all its records share it.
+    /// Time to live of a new set. An existing set keeps its TTL, because all records of a set must have the
+    /// same TTL.
     pub ttl_seconds: u32,
 }
 
@@ -116,7 +117,7 @@ impl ZoneEditor {
     }
 
     /// Reads the records that the zone itself contains, ignoring answers synthesized from wildcards. Fails if
-    /// the key may not update the zone.
+    /// the TSIG key is not permitted to update the zone.
     pub async fn read(&self, name: &str, kind: RecordKind) -> Result<ZoneContent, UpdateError> {
         let name = parse_name(name)?;
         if !self.zone.zone_of(&name) {

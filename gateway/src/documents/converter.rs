@@ -14,12 +14,13 @@ use crate::message::transfer_encoding::Decoder;
 
 const BUFFER_OCTETS: usize = 16 * 1024;
 
-/// What became of a document.
+/// The outcome of extracting a document's text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Conversion {
-    /// Its text was read.
+    /// The document's text was extracted.
     Read,
-    /// It is damaged, encrypted, of an unknown format, or exceeds a limit. Some of its text may have been read.
+    /// The document is damaged, encrypted, of an unknown format, or exceeds a limit. Some of its text may
+    /// still have been extracted.
     Unreadable,
 }
 
@@ -31,7 +32,7 @@ pub struct DocumentConverter {
 }
 
 impl DocumentConverter {
-    /// Creates a converter with a program that calls [`super::run`].
+    /// Creates a converter that starts `program` for each document. That program must call [`super::run`].
     pub fn new(program: &str, arguments: &[&str]) -> Self {
         Self { program: program.into(), arguments: arguments.iter().map(Into::into).collect() }
     }
@@ -69,7 +70,7 @@ impl DocumentConverter {
     }
 }
 
-/// Sends the decoded document. The process may end before it has read everything.
+/// Sends the decoded document to the child process, which may exit before it has read everything.
 async fn write(
     mut document: impl Stream<Item = Result<Bytes>> + Unpin,
     mut decoder: Decoder,

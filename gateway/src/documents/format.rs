@@ -1,4 +1,5 @@
-//! Recognizes the format of a document by its content: the stated type of an attachment is often wrong.
+//! Recognizes the format of a document by its content, because the declared media type of an attachment is
+//! often wrong.
 
 use memchr::memmem;
 
@@ -33,7 +34,7 @@ mod tests {
         std::fs::read(format!("{}/tests/documents/{name}", env!("CARGO_MANIFEST_DIR"))).expect("a sample")
     }
 
-    /// Returns the text of a document, with single spaces.
+    /// Returns the text of a document, with each run of white space reduced to one space.
     fn text(document: &[u8], octets: usize) -> Result<String, DocumentError> {
         let mut text = Vec::new();
         write_text(document, &mut TextOutput::new(&mut text, octets))?;
@@ -82,8 +83,8 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
         #[test]
-        // PDF is not tested here: a damaged PDF file may overflow the stack, which only the separate process
-        // can contain.
+        // PDF is not tested here: a damaged PDF file may overflow the stack, which is harmless only in the
+        // separate process.
         fn damaged_documents_do_not_panic(
             name in prop::sample::select(vec!["letter.rtf", "letter.docx", "prices.ods"]),
             damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..8),

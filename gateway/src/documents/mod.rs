@@ -1,8 +1,8 @@
-//! The text of PDF files, office documents and RTF, for the search index.
+//! Extracts the text of PDF files, office documents and RTF for the search index.
 //!
-//! Reading order: `output`, which collects the text within its limit; `pdf`, `office` and `rtf`, the formats;
-//! `format`, which tells them apart; `child`, the process in which a document is read; `converter`, which starts
-//! it.
+//! Reading order: `output` (collects the text up to a limit), `pdf`, `office` and `rtf` (one reader per
+//! format), `format` (detects a document's format), `child` (the process that reads a document), `converter`
+//! (starts that process).
 
 mod child;
 mod converter;

@@ -11,7 +11,7 @@ use crate::limits::DOCUMENT_UNPACKED_OCTETS;
 
 /// The elements of an XML file that matter for text extraction. All names are without their namespace prefix.
 struct Markup {
-    /// Elements with text that is shown.
+    /// Elements that contain displayed text.
     text: &'static [&'static str],
     /// Elements that end a paragraph or a cell.
     ends: &'static [&'static str],
@@ -19,7 +19,7 @@ struct Markup {
     spaces: &'static [&'static str],
 }
 
-/// `v` is the value of a cell.
+/// The markup of OOXML. The element `v` contains the value of a spreadsheet cell.
 const OOXML: Markup = Markup { text: &["t", "v"], ends: &["p", "si", "c"], spaces: &["tab", "br", "cr"] };
 const OPEN_DOCUMENT: Markup =
     Markup { text: &["p", "h"], ends: &["p", "h"], spaces: &["s", "tab", "line-break"] };

@@ -2,30 +2,30 @@
 
 use std::io::{self, Write};
 
-/// Why a document has no text, or not all of it.
+/// Why some or all of a document's text could not be extracted.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DocumentError {
-    /// Damaged, encrypted or of an unknown format.
+    /// The document is damaged, encrypted or of an unknown format.
     #[error("{0}")]
     Unreadable(String),
-    /// The reader has closed the pipe.
+    /// The process that reads the output has closed the pipe.
     #[error(transparent)]
     Output(#[from] io::Error),
 }
 
-/// Creates the error of a document that cannot be read.
+/// Creates the error for a document that cannot be read.
 pub(super) fn unreadable(reason: impl ToString) -> DocumentError {
     DocumentError::Unreadable(reason.to_string())
 }
 
-/// Where the text of a document goes. What exceeds the limit is dropped.
+/// The destination of a document's text. Text beyond the limit is dropped.
 pub(super) struct TextOutput<'w> {
     writer: &'w mut dyn Write,
     left: usize,
 }
 
 impl<'w> TextOutput<'w> {
-    /// Creates an output for this many octets.
+    /// Creates an output that accepts at most `octets` octets.
     pub(super) fn new(writer: &'w mut dyn Write, octets: usize) -> Self {
         Self { writer, left: octets }
     }

@@ -31,7 +31,7 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
 fn open(document: &[u8]) -> Result<Document, DocumentError> {
     let mut document = Document::load_mem(document).map_err(unreadable)?;
     if document.is_encrypted() {
-        // Many files are encrypted only to forbid changes: they open without a password.
+        // Many files are encrypted only to forbid changes. Such files open with an empty password.
         document.decrypt("").map_err(unreadable)?;
     }
     Ok(document)

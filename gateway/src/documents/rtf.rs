@@ -19,7 +19,7 @@ const HIDDEN: [&str; 10] = [
     "filetbl",
 ];
 
-/// What a group inherits from the one around it.
+/// The state that an RTF group inherits from its enclosing group.
 #[derive(Clone, Copy)]
 struct Group {
     is_hidden: bool,
@@ -31,13 +31,13 @@ struct RtfReader<'d, 'o, 'w> {
     rest: &'d [u8],
     out: &'o mut TextOutput<'w>,
     group: Group,
-    /// The groups around the current one.
+    /// The groups that enclose the current group.
     around: Vec<Group>,
     encoding: &'static Encoding,
     /// Octets of text that are not decoded yet. They are buffered because a character may span several
     /// octets.
     octets: Vec<u8>,
-    /// Replacement characters that are still to be skipped.
+    /// Number of fallback characters that must still be skipped after a `\u`.
     skipped: usize,
     /// The pending high surrogate of a UTF-16 surrogate pair.
     high_surrogate: Option<u16>,

@@ -1,4 +1,4 @@
-//! clamd: `INSTREAM` (clamd(8)).
+//! Client for clamd's `INSTREAM` command (clamd(8)).
 
 use std::io;
 

@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FiltersConfig {
-    /// rspamd's worker `normal`.
+    /// rspamd's `normal` worker.
     pub rspamd: Option<FilterConfig>,
     /// SpamAssassin's spamd.
     pub spamd: Option<FilterConfig>,
@@ -19,11 +19,11 @@ pub struct FiltersConfig {
     pub milter: Vec<FilterConfig>,
     /// Whether the filters also scan the mail that accounts submit.
     pub outgoing: bool,
-    /// The filters that learn from what people move to and from Junk.
+    /// The filters that are trained with the messages that users move to and from Junk.
     pub learning: LearningConfig,
 }
 
-/// The filters that learn from what people move to and from Junk.
+/// The filters that are trained with the messages that users move to and from Junk.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LearningConfig {
@@ -39,13 +39,13 @@ pub struct LearningConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FilterConfig {
-    /// Where it listens.
+    /// The address at which the filter listens.
     pub address: FilterAddress,
-    /// Timeout for a message.
+    /// Timeout for scanning one message.
     #[serde(default = "default_timeout_seconds")]
     pub timeout_seconds: u64,
-    /// What happens to mail while the filter is unavailable. By default it is accepted for spam filters, and
-    /// deferred for virus scanners and milters.
+    /// What happens to mail while the filter is unavailable. By default mail is accepted if a spam filter is
+    /// unavailable, and deferred if a virus scanner or milter is unavailable.
     pub unavailable: Option<UnavailableAction>,
 }
 
@@ -92,8 +92,8 @@ impl TryFrom<String> for FilterAddress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum UnavailableAction {
-    /// It is accepted without a scan.
+    /// The message is accepted without a scan.
     Accept,
-    /// The client is asked to send it again later.
+    /// The client is asked to send the message again later.
     Defer,
 }

@@ -18,8 +18,8 @@ pub(super) enum RequestEnd {
     Close,
 }
 
-/// Sends a request and returns the whole reply, up to [`limits::FILTER_REPLY_OCTETS`]. The caller limits the
-/// time.
+/// Sends a request and returns the whole reply, up to [`limits::FILTER_REPLY_OCTETS`]. The caller must apply
+/// a timeout.
 pub(super) async fn exchange(
     address: &FilterAddress,
     request: &[Bytes],

@@ -21,15 +21,15 @@ use crate::limits;
 pub struct Moved {
     /// The account.
     pub account: AccountId,
-    /// Where the messages were.
+    /// The source mailbox.
     pub from: MailboxId,
-    /// Where they are.
+    /// The target mailbox.
     pub to: MailboxId,
     /// The UIDs of the messages in `to`.
     pub uids: Vec<Uid>,
 }
 
-/// The class as which a message is learned.
+/// Whether a filter learns a message as spam or as ham.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Class {
     Spam,
@@ -50,7 +50,8 @@ pub struct Lessons {
 }
 
 impl Teacher {
-    /// Returns `None` if no filter learns.
+    /// Creates the handle, and the task that trains the filters. Returns `None` if no filter is configured
+    /// for training.
     pub fn new(config: &LearningConfig, mail: MailStore) -> Option<(Self, Lessons)> {
         if *config == LearningConfig::default() {
             return None;
@@ -104,7 +105,7 @@ impl Lessons {
 }
 
 /// Classifies a moved message by the special uses of its source and target mailboxes. A move from Junk to
-/// Trash does not make it ham.
+/// Trash does not classify the message as ham.
 fn class_of(from: Option<SpecialUse>, to: Option<SpecialUse>) -> Option<Class> {
     match (from, to) {
         (Some(SpecialUse::Junk), Some(SpecialUse::Junk | SpecialUse::Trash)) => None,
@@ -121,7 +122,7 @@ fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time
     }
 }
 
-/// `POST /learnspam` or `/learnham` at rspamd's controller.
+/// Trains rspamd by sending `POST /learnspam` or `POST /learnham` to its controller.
 async fn learn_rspamd(
     address: &FilterAddress,
     password_file: Option<&Path>,
@@ -144,7 +145,7 @@ async fn learn_rspamd(
     }
 }
 
-/// `TELL` of spamd, which must be started with `--allow-tell`.
+/// Trains spamd with the `TELL` command. spamd must be started with `--allow-tell`.
 async fn learn_spamd(address: &FilterAddress, class: Class, message: &Bytes) -> io::Result<()> {
     let class = if class == Class::Spam { "spam" } else { "ham" };
     let octets = message.len();

@@ -1,7 +1,8 @@
-//! Programs that scan mail: rspamd, SpamAssassin's spamd, ClamAV's clamd, and milters.
+//! Clients for the programs that scan mail: rspamd, SpamAssassin's spamd, ClamAV's clamd, and milters.
 //!
-//! Reading order: [`request`], [`scan`] (what all have in common), `breaker`, `exchange` (their connections),
-//! the protocols, [`milter`], and [`learning`] from what people move to Junk.
+//! Reading order: [`request`] and [`scan`] (shared by all filters), `breaker` (circuit breaker), `exchange`
+//! (one request and its reply), `rspamd`, `spamd` and `clamd` (the protocols), [`milter`], and [`learning`]
+//! (trains filters with the messages that users move to and from Junk).
 
 mod breaker;
 mod clamd;

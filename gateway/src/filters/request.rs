@@ -1,4 +1,4 @@
-//! What the filters are asked, and what they find.
+//! The request that is passed to the filters, and their results.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ pub struct ScanRequest<'a> {
     pub id: &'a str,
     /// The client's address.
     pub client: IpAddr,
-    /// The name that the client gave.
+    /// The name that the client gave in HELO or EHLO.
     pub helo_name: &'a str,
     /// The account that submits the message.
     pub login: Option<&'a str>,
@@ -21,7 +21,7 @@ pub struct ScanRequest<'a> {
     pub sender: &'a ReversePath,
     /// The recipients.
     pub recipients: &'a [SmtpAddress],
-    /// This server's Received field: SpamAssassin reads the client's address from it.
+    /// This server's Received field, from which SpamAssassin reads the client's address.
     pub received_field: &'a str,
     /// The message.
     pub message: &'a Bytes,
@@ -39,9 +39,9 @@ pub struct Scan {
 /// What a filter found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScanResult {
-    /// Nothing.
+    /// The filter found nothing.
     Clean,
-    /// Spam.
+    /// The filter classified the message as spam.
     Spam,
     /// The client should send the message again later.
     Defer,
@@ -51,7 +51,7 @@ pub enum ScanResult {
     Infected(String),
     /// The message was not scanned.
     NotScanned {
-        /// Why: `unavailable` or `too-large`.
+        /// The reason: `unavailable` or `too-large`.
         reason: &'static str,
         /// Whether the message must be deferred instead of being accepted without a scan.
         defers: bool,

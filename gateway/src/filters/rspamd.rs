@@ -20,7 +20,7 @@ pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> i
     let sender = sender.as_ref().map(ToString::to_string).unwrap_or_default();
     // Writing to a String cannot fail. None of the values contains a line end.
     let _ = write!(header, "Queue-Id: {id}\r\nIP: {client}\r\nHelo: {helo_name}\r\nFrom: <{sender}>\r\n");
-    // With a user, rspamd leaves out the checks that are only for mail from other servers.
+    // If the request names a user, rspamd skips the checks that apply only to mail from other servers.
     if let Some(login) = login {
         let _ = write!(header, "User: {login}\r\n");
     }

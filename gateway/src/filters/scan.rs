@@ -78,7 +78,7 @@ impl Protocol {
         }
     }
 
-    /// Returns the size above which the filter is not asked.
+    /// Returns the size of the largest message that is sent to the filter.
     fn largest_octets(self) -> usize {
         match self {
             Self::Spamd => limits::SPAMD_OCTETS,
@@ -110,7 +110,7 @@ impl Filter {
         self.ask(request).await.unwrap_or(unavailable)
     }
 
-    /// Returns the filter's answer, or `None` without a valid one.
+    /// Returns the filter's answer, or `None` if the filter gave no valid answer.
     async fn ask(&self, request: ScanRequest<'_>) -> Option<ScanResult> {
         let answer = async {
             match self.protocol {

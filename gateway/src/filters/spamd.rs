@@ -1,4 +1,4 @@
-//! SpamAssassin's spamd: the command `CHECK` (spamd/PROTOCOL).
+//! Client for the `CHECK` command of SpamAssassin's spamd (spamd/PROTOCOL).
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Where accepted messages go: to this region's mail store, or to that of the primary region.
+//! Passes accepted messages to this region's mail store or, in a backup region, to the primary region.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use crate::trace::Trace;
 /// Takes responsibility for received messages. Cheap to clone.
 #[derive(Clone)]
 pub enum Acceptor {
-    /// Stores them in INBOX or in the queue.
+    /// Stores messages in INBOX or in the queue.
     Deliverer(Deliverer),
-    /// Accepts them for the primary region.
+    /// Accepts messages on behalf of the primary region.
     Backup(BackupMx),
 }
 
 impl Acceptor {
-    /// Returns the time on the clock that decides when recipients are due.
+    /// Returns the current time of the store clock, which determines when recipients are due.
     pub(super) fn now(&self) -> Timestamp {
         match self {
             Self::Deliverer(deliverer) => deliverer.now(),
@@ -54,7 +54,7 @@ impl Acceptor {
     pub(super) async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
         match self {
             Self::Deliverer(deliverer) => deliverer.time_until_sending(account).await,
-            // A backup region takes no mail from accounts.
+            // Accounts cannot submit mail in a backup region.
             Self::Backup(_) => Ok(Duration::ZERO),
         }
     }

@@ -15,8 +15,9 @@ use crate::smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use crate::smtp::session::Transaction;
 
 /// Reply to a recipient that would share a transaction with a restricted group. The client retries that
-/// recipient in another transaction. With the group as the only recipient, the whole message can be refused
-/// if its author may not write to the group. The alternative, a DSN, could go to a forged address.
+/// recipient in another transaction. The group must be the only recipient, so that the whole message can be
+/// refused if its author may not write to the group. Otherwise a DSN would be needed, and it could go to a
+/// forged address.
 const GROUP_ALONE: Reply =
     Reply::new(452, E(4, 5, 3), "Not together with a group that has restrictions, send it separately");
 const AUTOMATIC: Reply = Reply::new(550, E(5, 7, 1), "Mailing lists accept no automatic replies");
@@ -35,7 +36,8 @@ pub(super) async fn may_send_as(
     })
 }
 
-/// Refuses a further recipient of mail from outside if it, or an earlier recipient, is a restricted group.
+/// Refuses an additional recipient of mail from outside if that recipient or an earlier one is a restricted
+/// group.
 pub(super) fn check_transaction(
     transaction: &Transaction<Admission>,
     candidate: &Admission,
@@ -51,11 +53,11 @@ pub(super) fn check_transaction(
 /// Where a message comes from.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Submitted<'a> {
-    /// This account has submitted it.
+    /// This account has submitted the message.
     By(&'a Address),
-    /// Another server has sent it.
+    /// Another server has sent the message.
     Outside {
-        /// Whether that server checks authors itself.
+        /// Whether the sending server is trusted to have checked the authors.
         is_trusted: bool,
     },
 }
@@ -111,7 +113,7 @@ impl Author<'_> {
 
 impl PendingMessage {
     /// Checks that the groups among the recipients accept the message. A submitted message is refused if any
-    /// group refuses it. For mail from outside, the refusing recipients are dropped, and the message is
+    /// group refuses it. For mail from outside, the recipients that refuse it are dropped, and the message is
     /// refused only if no recipient is left.
     pub(super) async fn check_groups(
         &mut self,
@@ -164,9 +166,9 @@ impl PendingMessage {
         Ok(())
     }
 
-    /// If the message is a bounce to return paths of mailing lists, returns the members that those paths
-    /// identify. Refuses automatic replies to such paths, because the owners of a large list would otherwise
-    /// receive all of them.
+    /// If the message is a bounce that is addressed to the return paths of mailing lists, returns the members
+    /// that those paths identify. Refuses automatic replies to such paths, because the owners of a large list
+    /// would otherwise receive all of them.
     pub(super) async fn bounced_members(
         &self,
         directory: &Directory,
@@ -195,7 +197,7 @@ impl PendingMessage {
     }
 }
 
-/// Returns whether the message has come through the list before.
+/// Returns whether the mailing list has already distributed this message.
 fn has_sent(group: &AddressGroup, section: &[u8]) -> bool {
     let Some(owners) = group.owners_address() else { return false };
     MailingList { address: &group.address, name: &group.name, owners: &owners }.has_sent(section)

@@ -16,8 +16,8 @@ use crate::smtp::session::Transaction;
 use crate::trace::Trace;
 use crate::trace::steps::{self, StepBuilder};
 
-/// What the trace records about a received message. It is collected in advance, because accepting or refusing
-/// the message consumes the message.
+/// What the trace records about a received message. It is collected in advance, because the functions that
+/// accept or refuse a message take ownership of it.
 pub(super) struct MessageTrace {
     id: QueueId,
     client: IpAddr,
@@ -125,8 +125,8 @@ pub(super) fn record_refusal(
     });
 }
 
-/// Adds the reply to the step, and the number of this client's earlier refusals that were left out of the
-/// trace.
+/// Adds two details to the step: the reply, and the number of this client's earlier refusals that were left
+/// out of the trace.
 fn refusal_details(step: StepBuilder, reply: &Reply, left_out: u32) -> StepBuilder {
     let left_out = (left_out > 0).then(|| left_out.to_string());
     step.with("reply", reply.to_string()).with_some("not_recorded_before", left_out)

@@ -1,4 +1,4 @@
-//! Passes received messages to milters, and applies their changes to the envelope.
+//! Passes received messages to milters, and applies the milters' changes to the envelope.
 
 use super::receive::PendingMessage;
 use super::recipients::{Admission, RecipientLookup, RecipientResolver};
@@ -11,11 +11,11 @@ use crate::smtp::session::{AcceptedRcpt, RcptCommand};
 /// What becomes of a message after all milters have seen it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Passage {
-    /// It is delivered.
+    /// The message is delivered.
     Delivered,
-    /// It is quarantined.
+    /// The message is quarantined.
     Quarantined,
-    /// It is dropped. The client gets a positive reply.
+    /// The message is dropped. The client gets a positive reply.
     Discarded,
 }
 

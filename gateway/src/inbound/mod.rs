@@ -1,4 +1,4 @@
-//! What the SMTP server accepts, by role: MX, LMTP and submission.
+//! Decides which mail the SMTP server accepts in each of its roles: MX, LMTP and submission.
 
 pub mod acceptor;
 mod group_rules;

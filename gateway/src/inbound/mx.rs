@@ -1,5 +1,5 @@
-//! Policy for mail from other servers (port 25) and over LMTP: accepts only existing local recipients; no
-//! relaying, no authentication.
+//! Policy for mail from other servers (port 25) and over LMTP. It accepts only existing local recipients, and
+//! allows neither relaying nor authentication.
 
 use std::sync::Arc;
 
@@ -57,10 +57,10 @@ pub struct Mx {
     pub milters: Milters,
 }
 
-/// Serves one connection of port 25 ([`Role::Mx`]) or LMTP ([`Role::Lmtp`]).
+/// Serves one connection on port 25 ([`Role::Mx`]) or LMTP ([`Role::Lmtp`]).
 pub async fn serve(service: ServerContext, mx: Arc<Mx>, connection: Connection) {
     let role = service.config.role;
-    // Mail over LMTP has passed the checks of the program that sends it.
+    // Milters are not used for LMTP, because the sending program has already checked the mail.
     let milters = if role == Role::Mx { mx.milters.session() } else { Milters::default().session() };
     driver::serve(service, connection, MxPolicy { mx, role, milters }).await;
 }
@@ -136,7 +136,7 @@ impl Policy for MxPolicy {
             traced.note_discarded();
         }
         let verdict = intake.judged.as_ref().map(|judged| judged.verdict.clone());
-        // A deferred message counts when it is sent again.
+        // A deferred message is not counted now, because it is counted when the client sends it again.
         if let Some(source) = self.limited_source(peer, &intake.incoming.transaction)
             && !passed.as_ref().is_err_and(|refusal| refusal.code() < 500)
         {
@@ -210,7 +210,7 @@ impl MxPolicy {
         Err(refusal)
     }
 
-    /// Adds a refused recipient to trace and log.
+    /// Records a refused recipient in the message trace and in the log.
     fn refuse_recipient(
         &self,
         peer: &Peer,
@@ -223,8 +223,8 @@ impl MxPolicy {
         tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
     }
 
-    /// Returns the client and sender under which the rate limits count; `None` if the limits do not apply to
-    /// this client.
+    /// Returns the client and sender under which the rate limits count the message; `None` if the limits do
+    /// not apply to this client.
     fn limited_source<'t>(&self, peer: &Peer, transaction: &'t Transaction<Admission>) -> Option<Source<'t>> {
         let client = peer.address.ip();
         let is_limited =
@@ -286,8 +286,8 @@ impl MxPolicy {
         }
     }
 
-    /// Judges a message from another server. Mail over LMTP has passed the checks of the program that sends
-    /// it.
+    /// Judges a message from another server. Mail over LMTP is not judged, because the sending program has
+    /// already checked it.
     async fn judge(&self, peer: &Peer, intake: &mut PendingMessage) -> Result<(), Reply> {
         let (judge, client) = (&self.mx.judge, peer.address.ip());
         if self.role != Role::Mx || !judge.applies_to(client) {
@@ -336,7 +336,7 @@ impl MxPolicy {
         }
     }
 
-    /// Counts a judged message for the report to the domain in From.
+    /// Counts a judged message for the DMARC report to the domain in From.
     fn observe(&self, intake: &mut PendingMessage) {
         let observation = intake.judged.as_mut().and_then(|judged| judged.observation.take());
         if let Some(Observation { domain, message }) = observation {

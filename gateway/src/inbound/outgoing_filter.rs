@@ -1,5 +1,5 @@
 //! Filters the mail that accounts submit. If an account repeatedly sends spam, for example because its
-//! password was stolen, it cannot send for a while, and its queued mail is put on hold.
+//! password was stolen, the account is blocked from sending for a while, and its queued mail is put on hold.
 
 use std::sync::Arc;
 
@@ -36,7 +36,8 @@ pub struct OutgoingFilter {
 }
 
 impl OutgoingFilter {
-    /// Returns `None` if the settings do not enable filtering of outgoing mail. `host` is this server's name.
+    /// Creates the filter. Returns `None` if the settings do not enable filtering of outgoing mail. `host` is
+    /// this server's name.
     pub fn new(config: &FiltersConfig, host: &DomainName) -> Option<Self> {
         config.outgoing.then(|| Self { filters: Arc::new(Filters::new(config)), host: host.to_string() })
     }
@@ -45,8 +46,8 @@ impl OutgoingFilter {
     ///
     /// # Errors
     ///
-    /// The reply to the client: `550` for spam and malware, `450` to accounts that have sent too many such
-    /// messages, `451` if a filter asks for a delay.
+    /// The error is the reply to the client: `550` for spam and malware, `450` to accounts that have sent too
+    /// many such messages, `451` if a filter defers the message.
     pub(super) async fn check(
         &self,
         acceptor: &Acceptor,
@@ -67,7 +68,7 @@ impl OutgoingFilter {
         metrics::outgoing_spam();
         // The message is refused in any case, so it does not matter if the counter cannot be updated. Several
         // messages that were scanned at the same time may each reach the limit. That is harmless, because
-        // they only put the account's mail on hold again.
+        // each of them only puts the account's mail on hold again.
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {
@@ -101,7 +102,7 @@ impl OutgoingFilter {
             message: &message,
         });
         let scans = scans.await;
-        // The filters have dropped their handles, so this does not copy the message.
+        // The filters have dropped their clones of `message`, so this does not copy the message.
         intake.incoming.message = Vec::from(message);
         let found = scans.iter().find_map(|scan| match &scan.result {
             ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
@@ -128,7 +129,7 @@ fn printable(name: &str) -> String {
     name.chars().filter(char::is_ascii_graphic).take(100).collect()
 }
 
-/// Puts all queued messages that the account has submitted on hold.
+/// Puts a hold on every queued message that the account has submitted.
 async fn hold_mail_of(deliverer: Deliverer, account: AccountId) {
     let (queue, mut after, mut held) = (deliverer.queue(), None, 0_u32);
     loop {

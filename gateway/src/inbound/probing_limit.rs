@@ -51,7 +51,7 @@ impl ProbingLimit {
         is_unknown && count.value() == i64::from(self.limit)
     }
 
-    /// Shares the counts with other nodes until `stop`.
+    /// Shares the counts with other nodes until `stop` is cancelled.
     pub async fn share(self, counters: SharedCounters, stop: CancellationToken) {
         if self.limit > 0 {
             self.sources.share(&counters, &stop).await;
@@ -82,7 +82,7 @@ mod tests {
             node.sources.share_once(&counters).await.expect("shared");
         }
         assert!(nodes[1].is_reached(prober) && !nodes[1].is_reached(sender));
-        // The other node reads the total when it next shares a change of this count.
+        // Node 0 learns the total only when it next shares its own change to this count.
         nodes[0].record(prober, true);
         nodes[0].sources.share_once(&counters).await.expect("shared");
         assert!(nodes[0].is_reached(prober));

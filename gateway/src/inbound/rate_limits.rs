@@ -17,14 +17,14 @@ use crate::smtp::codec::{EnhancedCode, Reply, ReversePath};
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 
-/// The limits that are set. Clones share the counts.
+/// The configured rate limits. Clones share the counts.
 #[derive(Clone, Default)]
 pub struct RateLimits {
     limits: Vec<Limit>,
 }
 
-/// One limit. Each limit has its own cache of counts, so that the counts of many senders cannot evict the
-/// count of their client.
+/// One limit. Each limit has its own cache of counts, so that a client cannot evict its own count by using
+/// many sender addresses.
 #[derive(Clone)]
 struct Limit {
     scope: Scope,
@@ -32,7 +32,7 @@ struct Limit {
     counts: SharedCounts<OperationId>,
 }
 
-/// What a limit counts by.
+/// The property by which a limit groups messages.
 #[derive(Clone, Copy)]
 enum Scope {
     Client,
@@ -41,7 +41,7 @@ enum Scope {
     SenderDomain,
 }
 
-/// A message that is offered or has arrived.
+/// The origin of a message that a client has announced or sent.
 #[derive(Clone, Copy)]
 pub(super) struct Source<'a> {
     pub(super) client: IpAddr,
@@ -133,7 +133,7 @@ impl RateLimits {
         }
     }
 
-    /// Shares the counts with other nodes until `stop`.
+    /// Shares the counts with other nodes until `stop` is cancelled.
     pub async fn share(self, counters: SharedCounters, stop: CancellationToken) {
         futures::future::join_all(self.limits.iter().map(|limit| limit.counts.share(&counters, &stop))).await;
     }

@@ -26,7 +26,7 @@ pub struct RecipientResolver {
     host: DomainName,
 }
 
-/// Answers whether an account has free quota.
+/// The store that is asked whether an account has free quota.
 #[derive(Clone)]
 pub enum QuotaSource {
     /// This region's mail store.
@@ -59,8 +59,8 @@ pub enum RecipientLookup {
     Remote {
         /// The address.
         mailbox: SmtpAddress,
-        /// Whether the directory replica is current. If not, this node is cut off, and the domain may have
-        /// become local.
+        /// Whether the directory replica is current. If it is not, this node is cut off from the others, and
+        /// the domain may have been added to the directory in the meantime.
         is_current: bool,
     },
 }
@@ -70,27 +70,27 @@ pub enum RecipientLookup {
 pub struct Admission {
     /// The address and what it resolves to.
     pub wanted: ResolvedRecipient,
-    /// Its local domain; `None` if the recipient is remote.
+    /// The recipient's local domain; `None` if the recipient is remote.
     pub domain: Option<DomainId>,
 }
 
 impl RecipientResolver {
-    /// Uses this node's directory. `host` is the name in this server's greeting.
+    /// Creates a resolver that uses this node's directory. `host` is the name in this server's greeting.
     pub fn new(directory: Directory, quotas: impl Into<QuotaSource>, host: DomainName) -> Self {
         Self { directory, quotas: quotas.into(), host }
     }
 
-    /// The directory.
+    /// Returns the directory of domains and accounts.
     pub fn directory(&self) -> &Directory {
         &self.directory
     }
 
-    /// This server's name.
+    /// Returns this server's host name.
     pub(super) fn host(&self) -> &DomainName {
         &self.host
     }
 
-    /// The mail store; `None` in a backup region.
+    /// Returns the mail store; `None` in a backup region.
     pub(super) fn mail(&self) -> Option<&MailStore> {
         match &self.quotas {
             QuotaSource::Store(mail) => Some(mail),
@@ -98,8 +98,8 @@ impl RecipientResolver {
         }
     }
 
-    /// Returns the filter for messages that `acceptor` accepts; `None` in a backup region, which has no mail
-    /// store.
+    /// Returns the filter that runs Sieve scripts on the messages that `acceptor` accepts; `None` in a backup
+    /// region, which has no mail store.
     pub(super) fn mail_filter(&self, acceptor: &Acceptor) -> Option<MailFilter> {
         let (QuotaSource::Store(mail), Acceptor::Deliverer(deliverer)) = (&self.quotas, acceptor) else {
             return None;
@@ -108,8 +108,8 @@ impl RecipientResolver {
         Some(MailFilter::new(directory, mail.clone(), deliverer.clone(), host))
     }
 
-    /// Resolves a recipient of a message of that size. Errors: `550 5.1.1` if it does not exist, `452 4.2.2`
-    /// if it is over quota, `451` if the directory cannot answer.
+    /// Resolves a recipient for a message of `size_octets`. Fails with `550 5.1.1` if the recipient does not
+    /// exist, with `452 4.2.2` if it is over quota, and with `451` if the directory cannot answer.
     pub async fn resolve(&self, candidate: &RcptCommand, size_octets: u64) -> Result<RecipientLookup, Reply> {
         let (mailbox, resolution) = match &candidate.path {
             ForwardPath::Postmaster => {
@@ -152,16 +152,16 @@ impl RecipientResolver {
     }
 
     /// Returns whether the address is postmaster, abuse or mailer-daemon at this server's host name. People
-    /// write there because the server greets with that name and sends its DSNs from it (RFC 5321 §4.5.1,
-    /// RFC 2142).
+    /// write to these addresses because the server greets with that name and sends its DSNs from it
+    /// (RFC 5321 §4.5.1, RFC 2142).
     fn is_host_role_address(&self, mailbox: &SmtpAddress) -> bool {
         let local = mailbox.local_part();
         let at_host = matches!(mailbox.domain(), MailDomain::Name(name) if *name == self.host);
         at_host && (is_role(local) || local.eq_ignore_ascii_case("mailer-daemon"))
     }
 
-    /// Returns the address that a bare `<postmaster>` means: the configured one, else `postmaster@` the
-    /// default domain.
+    /// Returns the address that a bare `<postmaster>` stands for. This is the configured postmaster address
+    /// or, if there is none, `postmaster` in the default domain.
     async fn postmaster(&self) -> Result<SmtpAddress, Error> {
         let settings = self.directory.settings().await?;
         if let Some(address) = &settings.postmaster {
@@ -201,7 +201,7 @@ impl RecipientResolver {
         let mut refusal = None;
         for account in accounts {
             let limits = Quota::of(&self.directory, account).await.map_err(lookup_failed)?;
-            // An unknown size counts as one octet, so that a full account rejects it.
+            // An unknown size counts as one octet, so that the message is rejected if the account is full.
             match self.quotas.check(account.id, size_octets.max(1), limits).await {
                 Ok(()) => return Ok(()),
                 Err(Error::OverQuota(_)) => refusal = Some(storage_reply::MAILBOX_FULL),
@@ -212,7 +212,8 @@ impl RecipientResolver {
     }
 }
 
-/// Replies 451: a storage error is never a permanent rejection (invariant I6, docs/architecture.md).
+/// Returns a `451` reply, because a storage error must never cause a permanent rejection (invariant I6,
+/// docs/architecture.md).
 fn lookup_failed(error: Error) -> Reply {
     tracing::warn!(%error, "recipient check failed, replying 451");
     storage_reply::TRY_AGAIN

@@ -1,6 +1,6 @@
 //! Checks the sender addresses in the envelope and in the header. An account may send from its own addresses
-//! and aliases, from those of a shared mailbox if it has the `p` right on that mailbox's INBOX
-//! (RFC 4314 §2.1), and from the address of a group that allows it.
+//! and aliases. It may send from the addresses of a shared mailbox if it has the `p` right on that mailbox's
+//! INBOX (RFC 4314 §2.1). It may also send from a group's address if the group permits this.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ const NOT_YOUR_FROM: Reply = Reply::new(550, E(5, 7, 1), "From or Sender is none
 const BAD_FROM: Reply =
     Reply::new(554, E(5, 6, 0), "A message has one From and at most one Sender (RFC 5322 3.6)");
 
-/// Reply to a header that exceeds the parser's limits. It is refused because the unparsed part could contain
-/// another From field.
+/// Reply to a header that exceeds the parser's limits. Such a message is refused because the unparsed part
+/// could contain another From field.
 const LONG_HEADER: Reply =
     Reply::new(554, E(5, 6, 0), "The header is too long: at most 1 MiB and 10000 fields are accepted");
 
@@ -41,7 +41,7 @@ enum Identity {
 
 /// The author of a message.
 pub(super) struct Author {
-    /// Domain of the first address, for the DKIM signature.
+    /// Domain of the author's first address. It is used for the DKIM signature.
     pub(super) domain: DomainName,
     /// The shared mailbox that the first address in From belongs to.
     pub(super) shared: Option<Arc<Account>>,

@@ -11,8 +11,8 @@ use crate::deliver::filing::{FiledCopy, Filing};
 use crate::smtp::codec::SmtpAddress;
 use crate::smtp::codec::parameter::Notify;
 
-/// Adds the Sent copy to a message after its scripts have run. `due` is the time at which delivery to the
-/// recipients becomes due.
+/// Adds the Sent copy to a message after the recipients' Sieve scripts have run. `due` is the time at which
+/// delivery to the recipients becomes due.
 pub(super) async fn add(
     envelope: &mut Envelope,
     mail: &MailStore,

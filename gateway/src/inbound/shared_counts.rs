@@ -41,7 +41,7 @@ impl Count {
 }
 
 impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
-    /// Creates empty counts. This node forgets each count when `life` has passed since its first change.
+    /// Creates empty counts. This node forgets each count when `life` has passed since the count was created.
     pub(super) fn new(life: Duration, stored_id: fn(&K) -> OperationId) -> Self {
         Self {
             counts: Cache::builder().max_capacity(limits::COUNTED_KEYS).time_to_live(life).build(),
@@ -49,17 +49,18 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
         }
     }
 
-    /// Returns the count of a key that this node has counted.
+    /// Returns the count of a key; `None` if this node has no count for the key.
     pub(super) fn find(&self, key: &K) -> Option<Arc<Count>> {
         self.counts.get(key)
     }
 
-    /// Returns the count of a key, which begins at zero.
+    /// Returns the count of a key, and creates it at zero if it does not exist.
     pub(super) fn entry(&self, key: K) -> Arc<Count> {
         self.counts.get_with(key, Arc::default)
     }
 
-    /// Shares the counts with other nodes until `stop`. While the store is unavailable, each node counts alone.
+    /// Shares the counts with other nodes until `stop` is cancelled. While the store is unavailable, each
+    /// node counts alone.
     pub(super) async fn share(&self, counters: &SharedCounters, stop: &CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(limits::COUNTS_SHARE_INTERVAL)).await.is_some() {
             if let Some(Err(error)) = stop.run_until_cancelled(self.share_once(counters)).await {
@@ -80,8 +81,8 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
             ((self.stored_id)(key), count.added.load(Ordering::Relaxed))
         };
         let changes: Vec<_> = changed.iter().map(change).collect();
-        // The changes remain in the local counts during the commit, so that a slow commit cannot lift a
-        // limit.
+        // The changes remain in the local counts during the commit, so that clients cannot exceed a limit
+        // while a slow commit is in progress.
         let totals = counters.add(&changes).await?;
         for (((_, count), (_, added)), total) in changed.iter().zip(changes).zip(totals) {
             count.add(-added);

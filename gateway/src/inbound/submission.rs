@@ -55,9 +55,10 @@ pub struct Submission {
     pub signers: Arc<dkim::SignerCache>,
     /// Milters that are called for submitted messages.
     pub milters: Milters,
-    /// Scans submitted messages; `None`: they are not scanned.
+    /// Scans submitted messages; `None` if they are not scanned.
     pub outgoing_filter: Option<OutgoingFilter>,
-    /// Maximum recipients at other systems within a day, for accounts without a limit of their own.
+    /// Maximum number of recipients at other systems per day. It applies to accounts that have no limit of
+    /// their own.
     pub recipients_per_day: u32,
 }
 
@@ -88,15 +89,15 @@ pub struct OutgoingMessage {
 pub enum SendError {
     /// The account may not use this return path.
     Sender(Reply),
-    /// These recipients were refused, by their position.
+    /// These recipients were refused. Each is given by its position, with the reply.
     Recipients(Vec<(usize, Reply)>),
     /// The message was refused.
     Message(Reply),
 }
 
 impl Submission {
-    /// Sends a message of an account that has logged in, with the same checks and limits as at port 587. If a recipient is
-    /// refused, nothing is sent. Returns the queue id.
+    /// Sends a message for an authenticated account, with the same checks and limits as at port 587. If a
+    /// recipient is refused, nothing is sent. Returns the queue id.
     pub async fn send(
         self: &Arc<Self>,
         (host, peer): (&str, &Peer),
@@ -310,13 +311,13 @@ impl SubmissionPolicy {
         intake.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
     }
 
-    /// Signs the message with the DKIM keys of the author's domain. The signature names `name`, the domain or
-    /// domain alias in the author's address.
+    /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in
+    /// the author's address, and becomes the signing domain.
     async fn sign(&self, intake: &mut PendingMessage, name: &DomainName) {
         let (directory, signers) = (self.shared.recipients.directory(), &self.shared.signers);
         let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
         intake.signatures = signatures::sign(directory, signers, name, message.clone()).await;
-        // The signing task has dropped its handle, so this does not copy the message.
+        // The signing task has dropped its clone of `message`, so this does not copy the message.
         intake.incoming.message = Vec::from(message);
     }
 }
@@ -335,8 +336,8 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     if is_remote && !incoming.message.is_ascii() && addresses.all(SmtpAddress::is_ascii) {
         let section = &incoming.message[..header::length(&incoming.message)];
         let is_signed = header::fields(section).any(|field| field.is("DKIM-Signature"));
-        // An author with a non-ASCII local part would lose the address in the conversion (RFC 6857 §3.1.8),
-        // and other servers would refuse the message.
+        // If an author's local part is not ASCII, the conversion would remove that address from From
+        // (RFC 6857 §3.1.8), and other servers would refuse the message.
         let authors = authors::authors(section).from;
         let keeps_authors =
             authors.iter().all(|author| author.mailbox.as_deref().is_none_or(<[u8]>::is_ascii));
@@ -347,8 +348,8 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
 }
 
-/// Encodes a message if necessary. If there is not enough memory, the message stays unchanged, which many
-/// servers still accept.
+/// Encodes a message if necessary. If there is not enough memory, the message stays unchanged. Many servers
+/// accept it anyway.
 async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.
@@ -364,7 +365,8 @@ async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     Ok(())
 }
 
-/// Adds Date and Message-ID if missing and removes Bcc (RFC 6409 §8), in place: only the header is copied.
+/// Adds Date and Message-ID if they are missing, and removes Bcc (RFC 6409 §8). The message is changed in
+/// place, so only the header is copied.
 fn apply_cleanup(intake: &mut PendingMessage, host: &str) {
     let message = &intake.incoming.message;
     let fix = cleanup::clean_up(message, host, intake.received);

@@ -1,5 +1,5 @@
-//! App passwords, each for a single program. They are random and too long to guess, so a fast hash is enough
-//! to protect them. They keep working while the account is locked after too many wrong passwords.
+//! App passwords. Each is meant for a single program. They are random and too long to guess, so a fast hash
+//! is enough to protect them. They keep working while the account is locked after too many wrong passwords.
 
 use std::time::Duration;
 
@@ -9,9 +9,10 @@ use sterna_storage::types::{AccountId, Secret, Timestamp};
 use super::error::LoginError;
 use super::protocol::Protocol;
 
-/// Letters and digits that people do not confuse when they type one into a phone.
+/// The letters and digits of app passwords. Characters that are easily confused when typed into a phone are
+/// left out.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
-/// Groups of four letters: 100 random bits.
+/// Number of four-character groups in a password. Together they carry 100 random bits.
 const GROUPS: usize = 5;
 /// Resolution of the stored time of last use, so that not every login causes a write.
 const USE_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -44,7 +45,7 @@ fn restricted_id(hash: [u8; 16]) -> [u8; 16] {
     *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("32 octets hold 16")
 }
 
-/// Returns a typed app password as it was shown when it was created.
+/// Normalizes an app password that a user has typed to the form in which it was first displayed.
 pub(super) fn as_shown(password: &Secret<String>) -> Option<Secret<String>> {
     hash(password)?;
     let letters = password.expose().chars().filter(|one| !matches!(one, '-' | ' '));
@@ -74,8 +75,8 @@ pub(super) async fn find(
     Ok(found.filter(|found| !found.restrictions.is_empty()))
 }
 
-/// Refuses an app password that has expired or is for other protocols. This does not count as a failed login,
-/// because the password is correct.
+/// Refuses an app password that has expired or is restricted to other protocols. This does not count as a
+/// failed login, because the password is correct.
 pub(super) fn check_restrictions(
     account: &Account,
     password: &AppPassword,

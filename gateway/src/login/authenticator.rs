@@ -34,22 +34,22 @@ use crate::{limits, metrics};
 /// Login settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginConfig {
-    /// Networks in which many people share an address (webmail server, load balancer): there, failures count
-    /// per login only, not per source.
+    /// Networks in which many users share an address, such as that of a webmail server or load balancer.
+    /// Failures from these networks are counted only per login, not per source.
     pub shared_sources: Vec<Network>,
     /// Memory per password hash, in KiB.
     pub hash_memory_kib: u32,
-    /// Passes over that memory (argon2 `t`).
+    /// Number of passes over the memory per password hash (argon2 `t`).
     pub hash_passes: u32,
     /// Threads for hashing; limited to the number of cores.
     pub hash_threads: usize,
-    /// LDAP directories that check the passwords of accounts without one of their own.
+    /// LDAP directories that check the passwords of accounts that have no password of their own.
     pub ldap: Vec<LdapConfig>,
     /// SQL databases with the password hashes of accounts that have no password of their own.
     pub sql: Vec<SqlConfig>,
     /// Identity providers for logins by token.
     pub identity_providers: Vec<IdentityProviderConfig>,
-    /// Whether keys for SCRAM are stored, and SCRAM is offered once all passwords have them.
+    /// Whether keys for SCRAM are stored. If so, SCRAM is offered once keys exist for all passwords.
     pub scram: bool,
 }
 
@@ -83,7 +83,7 @@ impl Default for LoginConfig {
 /// Why logins cannot be verified with these settings.
 #[derive(Debug, thiserror::Error)]
 pub enum SetUpError {
-    /// The cost of password hashes is not valid.
+    /// The configured cost of password hashes is not valid.
     #[error(transparent)]
     Password(#[from] PasswordError),
     /// The CA of an LDAP server, SQL server or identity provider cannot be read.
@@ -91,7 +91,8 @@ pub enum SetUpError {
     Tls(#[from] TlsError),
 }
 
-/// Verifies logins; cheap to clone. One per node, so that failures count across all protocols.
+/// Verifies logins; cheap to clone. Each node has only one authenticator, so that failures count across all
+/// protocols.
 #[derive(Clone)]
 pub struct Authenticator {
     shared: Arc<Shared>,
@@ -109,13 +110,13 @@ struct Shared {
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
     recent_logins: RecentLogins,
-    /// Successful logins by credential hash. The hash includes the account's stored password hash, so a
-    /// changed password invalidates its entries at once.
+    /// Successful logins, keyed by credential hash. The credential hash covers the account's stored password
+    /// hash, so a password change invalidates the account's entries at once.
     recent_successes: Cache<[u8; 32], VerifiedPassword>,
-    /// Random key of all hashes here; lives as long as the process.
+    /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
-    /// Refusals are returned at multiples of this time.
+    /// A refusal is delayed until the time since the attempt began is a multiple of this interval.
     refusal_interval: Duration,
 }
 
@@ -174,7 +175,7 @@ impl Authenticator {
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// Returns the pool that hashes passwords, also for new ones.
+    /// Returns the pool that hashes passwords. Callers also use it to hash new passwords.
     pub fn passwords(&self) -> &PasswordPool {
         &self.shared.passwords
     }
@@ -184,7 +185,8 @@ impl Authenticator {
         &self.shared.recent_logins
     }
 
-    /// Counts a login of a mail program in the metrics, and records a successful one for the account's owner.
+    /// Counts a mail program's login in the metrics. A successful login is also recorded, so that the
+    /// account's owner can see it.
     pub fn login_ended(&self, protocol: Protocol, source: IpAddr, outcome: &Result<Accepted, LoginError>) {
         metrics::login_ended(protocol.name(), outcome);
         if let Ok(Accepted::Account(account, credential)) = outcome {
@@ -192,7 +194,8 @@ impl Authenticator {
         }
     }
 
-    /// Returns the SASL mechanisms to offer on a connection with this value of `tls-exporter`.
+    /// Returns the SASL mechanisms to offer on a connection. `tls_exporter` is the connection's channel
+    /// binding value, if it has one.
     pub fn mechanisms(&self, tls_exporter: Option<[u8; 32]>) -> Mechanisms {
         match self.shared.offers_scram.load(Ordering::Relaxed) {
             true => self.shared.mechanisms.with_scram(tls_exporter),
@@ -200,7 +203,8 @@ impl Authenticator {
         }
     }
 
-    /// Like [`Authenticator::verify_own_password`]. Accepts app passwords too, even while the account is locked.
+    /// Works like [`Authenticator::verify_own_password`], but also accepts app passwords. App passwords work
+    /// even while the account is locked.
     pub async fn verify(
         &self,
         login: &str,
@@ -258,7 +262,8 @@ impl Authenticator {
         self.in_equal_time(verify).await
     }
 
-    /// Delays the result of a wrong or unchecked password to a multiple of [`Shared::refusal_interval`].
+    /// Runs `verify`. If the password is wrong or could not be checked, delays the result until the elapsed
+    /// time is a multiple of [`Shared::refusal_interval`].
     async fn in_equal_time<T>(
         &self,
         verify: impl Future<Output = Result<T, LoginError>>,
@@ -303,7 +308,7 @@ impl Authenticator {
         match self.shared.current_account(claim.account).await {
             Some(account) if account.may_log_in() => Ok((account, verified)),
             Some(account) if !account.shared => Err(LoginError::Disabled),
-            // LDAP or SQL may have a user with the name of a shared mailbox.
+            // A shared mailbox cannot log in, even if LDAP or SQL has a user with the same name.
             _ => Err(LoginError::Invalid),
         }
     }
@@ -316,8 +321,8 @@ impl Authenticator {
         if is_needed { Err(LoginError::AppPasswordNeeded) } else { Ok(account) }
     }
 
-    /// Like [`Authenticator::verify`], for the credentials of a SASL exchange. Rejects an authorization id of
-    /// another account. The exchange may continue with another challenge.
+    /// Like [`Authenticator::verify`], for the credentials of a SASL exchange. Rejects an authorization id
+    /// that names another account. The exchange may continue with another challenge.
     pub async fn authenticate(
         &self,
         credentials: &Credentials,
@@ -371,7 +376,7 @@ impl Authenticator {
 }
 
 impl Shared {
-    /// Returns the name under which failed logins of an account count.
+    /// Returns the name under which failed logins of an account are counted.
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
@@ -391,8 +396,7 @@ impl Shared {
         AttemptKeys { login_source, sources, fingerprint, hint: None }
     }
 
-    /// Verifies the password and counts the result. Identical attempts at the same time share one
-    /// verification.
+    /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
     async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
         let check = async {
             let Some(asker) = Box::pin(self.priority(claim)).await else {
@@ -444,8 +448,8 @@ impl Shared {
         Ok(is_right.then_some(VerifiedPassword::Temporary(temporary.expires)))
     }
 
-    /// Replaces a hash that another server made, or that is cheaper than the configured cost. If this fails,
-    /// the next login tries again.
+    /// Replaces a hash that was imported from another server, or that was computed at less than the
+    /// configured cost. If this fails, the next login tries again.
     async fn replace_hash(
         self: &Arc<Self>,
         account: &Account,
@@ -477,8 +481,8 @@ impl Shared {
         tracing::warn!(account = %account.address, reason, "cannot replace password hash");
     }
 
-    /// Reads the account again if the login may have replaced its hash. A session that kept the old record
-    /// would be ended, because sessions end when the hash changes.
+    /// Reads the account again if the login may have replaced the account's password hash. A session that
+    /// kept the old record would be ended, because sessions end when the hash changes.
     async fn current_account(&self, known: Option<Arc<Account>>) -> Option<Arc<Account>> {
         let known = known?;
         let hash = known.password_hash.as_ref();
@@ -487,7 +491,7 @@ impl Shared {
         Some(current.unwrap_or(known))
     }
 
-    /// Returns which password was correct, if the same credentials were verified lately.
+    /// Returns which password was correct, if the same credentials were verified recently.
     async fn recent_success(&self, claim: &LoginAttempt) -> Option<VerifiedPassword> {
         let verified = self.recent_successes.get(&claim.credential_hash).await?;
         if verified.is_expired() {

@@ -1,11 +1,12 @@
-//! Why a login fails, in all protocols.
+//! The reasons why a login fails. All protocols share them.
 
 use std::time::Duration;
 
 /// Why a login failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LoginError {
-    /// Wrong login or password, or a SASL authorization id of another account. Callers must not reveal which.
+    /// The login or the password is wrong, or the SASL authorization id names another account. Callers must
+    /// not reveal which of these it was.
     #[error("wrong login or password")]
     Invalid,
     /// Too many failures; the password was not verified (`[UNAVAILABLE]`, `454 4.7.0`).

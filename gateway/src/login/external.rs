@@ -1,4 +1,5 @@
-//! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. They are only read.
+//! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. Sterna never changes
+//! them.
 
 use sterna_storage::types::{Address, DomainName, Secret};
 
@@ -8,7 +9,8 @@ use super::sql::{SqlConfig, SqlDirectory};
 use crate::limits;
 use crate::net::TlsError;
 
-/// All configured directories. The first one that serves a domain is used for it; LDAP comes before SQL.
+/// All configured directories. Each domain uses the first directory that serves it. LDAP directories are
+/// considered before SQL databases.
 pub(super) struct ExternalDirectories {
     ldap: Vec<LdapDirectory>,
     sql: Vec<SqlDirectory>,

@@ -1,5 +1,6 @@
-//! Password hashes of other mail servers: bcrypt, SHA-crypt, MD5-crypt, (salted) SHA and MD5, and PBKDF2, in the
-//! forms of Dovecot, `crypt(3)`, LDAP and hMailServer. They are only verified; a successful login replaces them.
+//! Password hashes of other mail servers: bcrypt, SHA-crypt, MD5-crypt, (salted) SHA and MD5, and PBKDF2, in
+//! the forms of Dovecot, `crypt(3)`, LDAP and hMailServer. Sterna verifies such hashes but never creates
+//! them. After a successful login it replaces the hash with an argon2 hash.
 
 use std::num::NonZeroU32;
 
@@ -18,7 +19,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// Rounds of a SHA-crypt hash that does not state its rounds.
+/// Default number of rounds, for a SHA-crypt hash that does not state a number.
 const SHA_CRYPT_ROUNDS: u32 = 5000;
 
 const MD5_OCTETS: usize = 16;
@@ -43,7 +44,7 @@ pub(super) enum ForeignHash<'a> {
     },
     /// An MD5 digest and its salt, laid out as in `Digest`.
     Md5(Vec<u8>),
-    /// SHA-256 of the salt, then the password.
+    /// The SHA-256 digest of the salt followed by the password.
     HMailServer {
         salt: Vec<u8>,
         hash: Vec<u8>,
@@ -117,7 +118,7 @@ impl<'a> ForeignHash<'a> {
             return Some(Self::HMailServer { salt: salt.as_bytes().to_vec(), hash });
         }
         if scheme == "PBKDF2" {
-            // `$1$salt$rounds$hash`, the hash of 20 octets in hexadecimal digits.
+            // The format is `$1$salt$rounds$hash`, where `hash` is 20 octets in hexadecimal digits.
             let mut parts = value.strip_prefix("$1$")?.split('$');
             let (salt, rounds, hash) = (parts.next()?, rounds(parts.next()?)?, hexadecimal(parts.next()?)?);
             let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
@@ -216,7 +217,7 @@ fn hexadecimal(text: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::*;
 
-    /// Hashes of `correct horse`, by `doveadm pw`, passlib and `sha256sum`.
+    /// Hashes of `correct horse`, made with `doveadm pw`, passlib and `sha256sum`.
     const HASHES: [&str; 21] = [
         "{MD5-CRYPT}$1$bV8A6QVv$wWD/aY42T31FHvJl/S.Sa0",
         "$1$lW7aiXAT$zKkszLZTVO2XEcJ7hO.fj.",

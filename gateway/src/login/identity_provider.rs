@@ -1,5 +1,5 @@
-//! Tokens of an identity provider (OpenID Connect Discovery 1.0, RFC 7519): finds its published keys, and
-//! checks tokens with them, or asks the provider about each token (introspection).
+//! Verifies the tokens of an identity provider (OpenID Connect Discovery 1.0, RFC 7519). It either checks a
+//! token against the provider's published keys, or asks the provider about the token (introspection).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -29,17 +29,19 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// An identity provider, and the accounts that log in with its tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdentityProviderConfig {
-    /// Its URL, exactly as in the tokens (`iss`).
+    /// The provider's URL, exactly as it appears in the `iss` claim of tokens.
     pub issuer: String,
-    /// Accepted values of `aud`, `azp` or `client_id`: for whom a token was issued.
+    /// Accepted values of `aud`, `azp` or `client_id`. These claims name the application for which a token
+    /// was issued.
     pub audience: Vec<String>,
-    /// Domains of the accounts; empty: all.
+    /// Domains of the accounts that use this provider. An empty list means all domains.
     pub domains: Vec<DomainName>,
-    /// The claim with the account's address.
+    /// Name of the claim that contains the account's address.
     pub claim: String,
-    /// PEM file with a CA that is trusted besides those of the system.
+    /// PEM file with a CA that is trusted in addition to the system's CAs.
     pub authority: Option<PathBuf>,
-    /// How the provider is asked about each token; `None`: tokens are checked here, with its keys.
+    /// Settings for asking the provider about each token. If `None`, tokens are checked locally against the
+    /// provider's keys.
     pub introspection: Option<IntrospectionConfig>,
 }
 
@@ -96,7 +98,7 @@ impl IdentityProvider {
         &self.0.config
     }
 
-    /// Returns the value of the claim with the account's address, if the token is valid now.
+    /// Verifies the token, and returns the account's address from the configured claim.
     pub(super) async fn check(&self, token: &Secret<String>) -> Result<String, TokenError> {
         if let Some(introspection) = &self.0.introspection {
             let Shared { config, client, .. } = &*self.0;
@@ -190,7 +192,7 @@ impl IdentityProviderConfig {
         self.domains.is_empty() || self.domains.contains(domain)
     }
 
-    /// Returns the value that names the account in the claims of a valid token.
+    /// Returns the account's name from the claims of a valid token.
     fn name(&self, claims: &Claims) -> Result<String, TokenError> {
         let recipients = ["aud", "azp", "client_id"].iter().filter_map(|name| claims.get(*name));
         let recipients = recipients.flat_map(|value| match value {
@@ -201,7 +203,7 @@ impl IdentityProviderConfig {
         if !recipients.iter().any(|recipient| self.audience.iter().any(|accepted| accepted == recipient)) {
             return Err(invalid(format!("issued for {recipients:?}, see audience in the configuration")));
         }
-        // Users of some providers can enter any address.
+        // Some providers let their users enter any address, so an unverified address proves nothing.
         if self.claim == "email" && claims.get("email_verified") == Some(&Value::Bool(false)) {
             return Err(invalid("the provider has not verified the address"));
         }

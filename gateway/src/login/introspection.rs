@@ -16,19 +16,20 @@ use super::password_file;
 use super::provider_client::ProviderClient;
 use crate::limits;
 
-/// How long a discovered endpoint is used.
+/// How long a discovered introspection endpoint is used before it is discovered again.
 const ENDPOINT_LIFETIME: Duration = Duration::from_secs(60 * 60);
-/// Allowed difference between the provider's clock and this one, in seconds; as for tokens that are checked locally.
+/// Allowed difference between the provider's clock and this server's clock, in seconds. Tokens that are
+/// checked locally get the same tolerance.
 const LEEWAY_SECONDS: f64 = 60.0;
 
 /// The OAuth client that Sterna authenticates as when it asks the provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IntrospectionConfig {
-    /// Its id.
+    /// The OAuth client's id.
     pub client_id: String,
-    /// File with its secret, read for each request.
+    /// File with the OAuth client's secret. It is read for each request.
     pub secret_file: PathBuf,
-    /// The endpoint; `None`: the one that the provider publishes.
+    /// URL of the introspection endpoint. If `None`, the endpoint that the provider publishes is used.
     pub url: Option<String>,
 }
 
@@ -44,12 +45,12 @@ pub(super) struct TokenInfo {
 }
 
 impl TokenInfo {
-    /// Returns the remaining claims if this is a valid access token of the issuer, or else the reason why it
-    /// is not.
+    /// Returns the remaining claims if this is a valid access token from `issuer`. Otherwise returns the
+    /// reason why the token is invalid.
     pub(super) fn claims(&self, issuer: &str) -> Result<&BTreeMap<String, Value>, &'static str> {
         let now = Timestamp::now().as_secs() as f64;
-        // Providers also report refresh tokens as active, so the token type must be checked. They put the
-        // type in different fields.
+        // Providers also report refresh tokens as active, so the token type must be checked. Different
+        // providers put the type in different fields.
         let kinds = ["token_type", "token_use", "typ"].into_iter();
         let mut kinds = kinds.filter_map(|name| self.claims.get(name)?.as_str());
         if !self.active {
@@ -90,7 +91,8 @@ impl Introspection {
         }
     }
 
-    /// Returns the provider's answer, or why there is none. Concurrent logins with one token share a request.
+    /// Returns the provider's answer, or the reason why it gave no answer. Concurrent logins with the same
+    /// token share one request.
     pub(super) async fn ask(
         &self,
         client: &ProviderClient,

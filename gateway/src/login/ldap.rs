@@ -1,5 +1,6 @@
-//! Passwords that an LDAP directory checks (RFC 4511, RFC 4513 §5.1.3): the server binds there with the
-//! user's name and password, or reads the user's hashes. The directory is used for nothing else.
+//! Checks passwords against an LDAP directory (RFC 4511, RFC 4513 §5.1.3). Sterna either binds with the
+//! user's name and password, or reads the user's password hashes. The LDAP directory is used for nothing
+//! else.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,33 +23,34 @@ use crate::outbound::tls;
 /// An LDAP directory, and the accounts that it checks passwords for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LdapConfig {
-    /// Domains of the accounts; empty: all.
+    /// Domains of the accounts that use this LDAP directory. An empty list means all domains.
     pub domains: Vec<DomainName>,
     /// URLs of the servers, in the order in which they are asked: `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`.
     pub servers: Vec<String>,
     /// Whether `ldap://` connections switch to TLS before anything else is sent.
     pub starttls: bool,
-    /// PEM file with a CA that is trusted besides those of the system.
+    /// PEM file with a CA that is trusted in addition to the system's CAs.
     pub authority: Option<PathBuf>,
     /// How an account's name in the LDAP directory is determined.
     pub user: LdapUser,
 }
 
-/// How an account is named in an LDAP directory. In the texts, `{address}`, `{local}` and `{domain}` stand for the
-/// account's address and its parts.
+/// How an account is named in an LDAP directory. In the strings, `{address}`, `{local}` and `{domain}` stand
+/// for the account's address and its parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LdapUser {
-    /// By a fixed rule.
+    /// The name is built from this template.
     Name(String),
-    /// By a search that finds exactly one entry.
+    /// The name is found by a search, which must return exactly one entry.
     Search {
         /// Base DN of the search.
         base: String,
         /// Filter (RFC 4515).
         filter: String,
-        /// DN to bind as for the search, and a file with its password; `None` for an anonymous search.
+        /// DN to bind as for the search, and a file with that DN's password; `None` for an anonymous search.
         reader: Option<(String, PathBuf)>,
-        /// Attribute with the password's hashes, which are then verified here; `None`: the server binds as the user.
+        /// Attribute that contains the password hashes, which Sterna then verifies itself. If `None`, Sterna
+        /// binds as the user instead.
         hash_attribute: Option<String>,
     },
 }
@@ -75,7 +77,7 @@ impl LdapDirectory {
         Ok(Self { config, tls, connections: Semaphore::new(limits::LDAP_CONNECTIONS) })
     }
 
-    /// Returns the domains of its accounts; empty: all.
+    /// Returns the domains that this LDAP directory serves. An empty list means all domains.
     pub(super) fn domains(&self) -> &[DomainName] {
         &self.config.domains
     }
@@ -146,8 +148,8 @@ impl LdapDirectory {
     }
 }
 
-/// Returns the values of the entry's only attribute. Servers leave out an attribute that the reader may not read, so a
-/// missing one does not mean that the password is wrong.
+/// Returns the values of the entry's only attribute. Servers leave out an attribute that the reader may not
+/// read, so a missing attribute does not mean that the password is wrong.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
     match hashes.is_empty() {

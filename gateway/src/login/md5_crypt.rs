@@ -1,11 +1,12 @@
-//! MD5-crypt (`$1$`) of `crypt(3)`, long the default of PostfixAdmin. Only for passwords of other servers.
+//! MD5-crypt (`$1$`) of `crypt(3)`, which was PostfixAdmin's default for many years. It is used only to
+//! verify the password hashes of other servers.
 
 use md5::{Digest as _, Md5};
 
 const ROUNDS: usize = 1000;
 const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// Returns the 22 characters that follow the salt.
+/// Computes the hash, and returns its encoded form: the 22 characters that follow the salt in a `$1$` string.
 pub(super) fn hash(password: &[u8], salt: &[u8]) -> Vec<u8> {
     let alternate = Md5::new().chain_update(password).chain_update(salt).chain_update(password).finalize();
     let mut first = Md5::new().chain_update(password).chain_update(b"$1$").chain_update(salt);

@@ -1,12 +1,13 @@
 //! Authentication for all protocols: SASL, password hashing, throttling, and a cache of successful logins.
-//! SMTP submission uses it here; IMAP, POP3 and HTTP in the layer above, so that failures count across
-//! protocols.
+//! SMTP submission shares this module with IMAP, POP3 and HTTP in the layer above, so that failures are
+//! counted across protocols.
 //!
-//! Reading order: [`sasl`] (client lines to credentials), `network` (IP networks), `throttle` (limits on
-//! failed logins), `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords), [`app_password`],
-//! [`totp`] (codes of authenticator apps), `ldap`, `sql` and `external` (passwords that are kept elsewhere),
-//! `provider_client`, `introspection` and `identity_provider` (tokens), [`Authenticator`] (combines them),
-//! [`session_validity`] (checks accounts of open sessions), [`RecentLogins`] (what owners see of their logins).
+//! Reading order: [`sasl`] (turns client lines into credentials), `throttle` (limits on failed logins),
+//! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
+//! [`app_password`], [`totp`] (codes of authenticator apps), `ldap`, `sql` and `external` (passwords that are
+//! kept elsewhere), `provider_client`, `introspection` and `identity_provider` (tokens), [`Authenticator`]
+//! (combines all of the above), [`session_validity`] (checks accounts of open sessions), [`RecentLogins`]
+//! (the login history that account owners see).
 
 pub mod app_password;
 mod authenticator;

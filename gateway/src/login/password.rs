@@ -21,7 +21,7 @@ use crate::limits;
 pub struct HashCost {
     /// Memory in KiB.
     pub memory_kib: u32,
-    /// Passes over that memory.
+    /// Number of passes over the memory.
     pub passes: u32,
 }
 
@@ -31,7 +31,7 @@ impl Default for HashCost {
     }
 }
 
-/// Why a password was neither hashed nor verified.
+/// Why a password could not be hashed or verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
     /// The queue is full; try again later.
@@ -48,9 +48,10 @@ pub enum PasswordError {
     Cost,
 }
 
-/// Normalizes a password for hashing and comparison: the OpaqueString profile (RFC 8265 §4.2), successor of
-/// the SASLprep that RFC 4616 requires. Maps all spaces to ASCII space, applies NFC, and rejects control
-/// characters, so that the same password typed on another keyboard gives the same octets.
+/// Normalizes a password for hashing and comparison. It applies the OpaqueString profile (RFC 8265 §4.2),
+/// which is the successor of SASLprep, the profile that RFC 4616 requires. Maps all spaces to ASCII space,
+/// applies NFC, and rejects control characters, so that the same password typed on another keyboard gives the
+/// same octets.
 pub fn normalize(password: &str) -> Result<Secret<String>, PasswordError> {
     if password.is_empty() || password.len() > limits::PASSWORD_OCTETS {
         return Err(PasswordError::Unusable);
@@ -110,14 +111,15 @@ pub enum CheckPriority {
 pub struct PasswordPool {
     /// One permit per high-priority check, running or waiting.
     high_queue: Arc<Semaphore>,
-    /// One slot for each low-priority check that may run, or compete with high-priority checks for a thread.
-    /// There are half as many slots as threads, so that password guessing leaves processors free for other
-    /// work.
+    /// A low-priority check needs one of these slots before it may compete with high-priority checks for a
+    /// thread. There are half as many slots as threads, so that password guessing leaves processors free for
+    /// other work.
     low_slots: Arc<RankedSlots>,
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
     params: Params,
-    /// Verified for unknown accounts, so that the response time does not reveal whether an account exists.
+    /// A hash that is verified for unknown accounts, so that the response time does not reveal whether an
+    /// account exists.
     dummy_hash: Arc<Secret<String>>,
 }
 
@@ -141,7 +143,7 @@ impl PasswordPool {
         self.low_slots.free() == 0
     }
 
-    /// Makes all checks with low priority wait until the result is dropped.
+    /// Makes all checks with low priority wait until the returned guard is dropped.
     #[cfg(test)]
     pub(super) async fn hold_low_slots(&self) -> impl Sized + use<> {
         futures::future::join_all((0..self.low_slots.free()).map(|_| self.low_slots.acquire(Rank::default())))
@@ -161,7 +163,7 @@ impl PasswordPool {
         .await?
     }
 
-    /// Derives the keys of a normalized password for SCRAM.
+    /// Derives the SCRAM keys from a normalized password.
     pub(super) async fn scram_verifier(
         &self,
         prepared: Secret<String>,
@@ -171,8 +173,9 @@ impl PasswordPool {
         self.run(priority, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
     }
 
-    /// Returns whether the hash should be replaced at the next login: another server has made it, or it costs
-    /// less than configured. A costlier hash is kept, since nodes may have different settings.
+    /// Returns whether the hash should be replaced at the next login. That is the case if it was imported
+    /// from another server, or if its cost is lower than the configured cost. A costlier hash is kept, since
+    /// nodes may have different settings.
     pub fn is_outdated(&self, hash: &str) -> bool {
         let Ok(parsed) = PasswordHash::new(without_prefix(hash)) else { return true };
         let work = |params: &Params| u64::from(params.m_cost()) * u64::from(params.t_cost());
@@ -317,7 +320,7 @@ mod tests {
     #[tokio::test]
     async fn unknown_clients_get_half_of_threads() {
         let mut passwords = cheap();
-        // As on a machine with eight processors.
+        // Simulate a machine with eight processors.
         passwords.running = Arc::new(Semaphore::new(8));
         let threads = passwords.low_slots.free();
         assert_eq!(threads, std::thread::available_parallelism().map_or(1, usize::from).min(2).div_ceil(2));

@@ -1,8 +1,10 @@
-//! `{address}`, `{local}` and `{domain}` in configured names, filters and queries: an account's address and its parts.
+//! Fills in the placeholders `{address}`, `{local}` and `{domain}` in configured names, filters and queries.
+//! They stand for an account's address and its two parts.
 
 use sterna_storage::types::Address;
 
-/// Replaces each placeholder by what `replace` returns for its value. Replaced text is not searched again.
+/// Replaces each placeholder with the result of calling `replace` on the placeholder's value. Inserted text
+/// is not searched for further placeholders.
 pub(super) fn fill_in<T: AsRef<str>>(
     text: &str,
     address: &Address,

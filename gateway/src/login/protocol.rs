@@ -21,10 +21,10 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// All of them, in the order in which they are shown.
+    /// All protocols, in the order in which they are shown.
     pub const ALL: [Self; 5] = [Self::Imap, Self::Pop3, Self::Smtp, Self::ManageSieve, Self::Jmap];
 
-    /// Returns its name in metrics, in the API and in stored records.
+    /// Returns the protocol's name for metrics, the API and stored records.
     pub fn name(self) -> &'static str {
         match self {
             Self::Imap => "imap",

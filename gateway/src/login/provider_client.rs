@@ -1,4 +1,4 @@
-//! HTTPS requests to an identity provider, limited in time and size.
+//! Sends HTTPS requests to an identity provider, with a timeout and a limit on the response size.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::limits;
 use crate::net::TlsError;
 use crate::outbound::tls;
 
-/// `/.well-known/openid-configuration`
+/// The provider's discovery document, `/.well-known/openid-configuration`.
 #[derive(Deserialize)]
 pub(super) struct Discovery {
     issuer: String,
@@ -23,12 +23,12 @@ pub(super) struct Discovery {
 /// The client for one provider. Its errors are texts for the log.
 pub(super) struct ProviderClient {
     public: reqwest::Client,
-    /// For requests with secrets: it follows no redirects.
+    /// The HTTP client for requests that contain secrets. It follows no redirects.
     confidential: reqwest::Client,
 }
 
 impl ProviderClient {
-    /// Trusts the system's CAs, and those of the PEM file `authority`.
+    /// Creates a client that trusts the system's CAs and the CAs in the PEM file `authority`.
     pub(super) fn new(authority: Option<&Path>) -> Result<Self, TlsError> {
         let tls = tls::verified(authority)?;
         let client = |redirects| {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// Place of a password check among those that wait. The lowest rank is served first, and evicted last.
+/// Position of a password check in the queue. The check with the lowest rank is served first and evicted
+/// last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
     pub(super) likelihood: Likelihood,
@@ -20,7 +21,7 @@ pub(super) enum Likelihood {
     /// The password matches the account's hint or its SCRAM keys.
     #[default]
     Likely,
-    /// The password waits to be compared with the SCRAM keys.
+    /// The password has not yet been compared with the SCRAM keys.
     Unscreened,
     /// Nothing suggests that the password is right.
     Unlikely,
@@ -34,7 +35,7 @@ pub(super) struct RankedSlots {
 
 struct State {
     free: usize,
-    /// By rank, then by arrival. Empty while a slot is free.
+    /// The waiting callers, ordered by rank and then by arrival. The map is empty while a slot is free.
     waiting: BTreeMap<(Rank, u64), oneshot::Sender<Slot>>,
     arrivals: u64,
 }
@@ -53,7 +54,8 @@ impl RankedSlots {
         self.state.lock().free
     }
 
-    /// Waits for a slot. Returns `None` if the caller is evicted: a full queue drops its last entry.
+    /// Waits for a slot. Returns `None` if the caller is evicted, which happens when it is the last entry of
+    /// an overfull queue.
     pub(super) async fn acquire(self: &Arc<Self>, rank: Rank) -> Option<Slot> {
         let (sender, receiver) = oneshot::channel();
         {
@@ -85,8 +87,8 @@ impl Drop for Slot {
             drop(state);
             match next.send(Self(Some(slots.clone()))) {
                 Ok(()) => return,
-                // That caller was cancelled. Disarm the returned slot, so that this loop finds the next
-                // caller and `drop` does not recurse.
+                // The waiting caller was cancelled. Disarm the returned slot, so that this loop finds the
+                // next caller and `drop` does not recurse.
                 Err(mut unused) => unused.0 = None,
             }
         }

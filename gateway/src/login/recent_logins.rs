@@ -1,6 +1,6 @@
-//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit. A
-//! login that repeats the protocol, address and credential of another within
-//! [`limits::LOGIN_RECORD_INTERVAL`] is not stored.
+//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit.
+//! Logins with the same protocol, address and credential are stored only once per
+//! [`limits::LOGIN_RECORD_INTERVAL`].
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ pub struct RecentLogins(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// Logins that were recorded in this interval.
+    /// Logins that were recorded in the current [`limits::LOGIN_RECORD_INTERVAL`].
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
@@ -60,7 +60,8 @@ impl RecentLogins {
         state.pending.entry(account).or_default().push(login);
     }
 
-    /// Returns the logins of an account on all nodes, newest first. Those of other nodes appear once they are stored.
+    /// Returns the logins of an account on all nodes, newest first. Logins on other nodes appear only after
+    /// those nodes have stored them.
     pub async fn list(&self, store: &MailStore, account: AccountId) -> Result<Vec<RecentLogin>> {
         // Read the pending logins before the stored ones. A login stays pending until it is stored, so this
         // order misses none.
@@ -80,7 +81,7 @@ impl RecentLogins {
         logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
     }
 
-    /// Stores the pending logins at intervals, and once more after `stop`.
+    /// Stores the pending logins at intervals, and once more after `stop` is cancelled.
     pub async fn run(self, store: MailStore, stop: CancellationToken) {
         self.0.lock().store = Some(store.clone());
         let mut began = Instant::now();

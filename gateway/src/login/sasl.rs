@@ -41,11 +41,12 @@ impl Mechanism {
     }
 }
 
-/// The mechanisms that this server offers on a connection.
+/// The SASL mechanisms that this server offers on a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mechanisms {
     tokens: bool,
-    /// Whether SCRAM works, and the value of `tls-exporter` if the connection has one.
+    /// `None` if SCRAM is not offered. Otherwise it contains the connection's `tls-exporter` value, if there
+    /// is one.
     scram: Option<Option<[u8; 32]>>,
 }
 
@@ -55,7 +56,7 @@ impl Mechanisms {
     /// The mechanisms that send a password in the clear, and those that send a token.
     pub const PASSWORDS_AND_TOKENS: Self = Self { tokens: true, scram: None };
 
-    /// Adds SCRAM, for a connection with this value of `tls-exporter`.
+    /// Adds SCRAM. `tls_exporter` is the connection's channel binding value, if it has one.
     #[must_use]
     pub fn with_scram(self, tls_exporter: Option<[u8; 32]>) -> Self {
         Self { scram: Some(tls_exporter), ..self }
@@ -83,15 +84,15 @@ impl Mechanisms {
 /// Login name and proof of a client, not yet verified.
 #[derive(Debug, Clone)]
 pub struct Credentials {
-    /// SASL authorization id: the account to act as; `None` for the one that logs in.
+    /// SASL authorization id: the account to act as; `None` if the client acts as the account that logs in.
     pub authorization_id: Option<String>,
     /// Login name: an address, or a local part in the default domain.
     pub login: String,
-    /// What proves that the client may use the account.
+    /// The proof that the client may use the account.
     pub proof: Proof,
 }
 
-/// What proves that a client may use an account.
+/// The proof that a client may use an account.
 #[derive(Debug, Clone)]
 pub enum Proof {
     /// Password as typed, not normalized.
@@ -119,7 +120,7 @@ pub fn logged_login(login: &str) -> &str {
     &login[..login.floor_char_boundary(LOGGED_LOGIN_OCTETS)]
 }
 
-/// Octets of a login name in the log.
+/// Maximum length of a login name in the log, in octets.
 const LOGGED_LOGIN_OCTETS: usize = 100;
 
 /// Why an exchange ended without credentials; always a client error.
@@ -134,12 +135,12 @@ pub enum SaslError {
     /// The response exceeds [`limits::SASL_RESPONSE_OCTETS`].
     #[error("response too long")]
     TooLong,
-    /// The token was not accepted. The client has read the reason.
+    /// The token was not accepted. The reason has already been sent to the client as a challenge.
     #[error("the token is not valid")]
     InvalidToken,
 }
 
-/// What follows after credentials were accepted.
+/// The next step after credentials were accepted.
 #[derive(Debug)]
 pub enum Accepted {
     /// The client is logged in, with this credential.
@@ -151,9 +152,9 @@ pub enum Accepted {
 /// A challenge that depends on the account.
 #[derive(Debug)]
 pub struct NextChallenge {
-    /// Continues the exchange with the response.
+    /// The exchange that processes the client's response to this challenge.
     pub exchange: Exchange,
-    /// To be sent base64-encoded.
+    /// The challenge. The caller must encode it in base64 before sending it.
     pub text: Vec<u8>,
 }
 
@@ -187,7 +188,8 @@ enum State {
 }
 
 impl Exchange {
-    /// Starts an exchange, with the decoded initial response if the client sent one (may be empty).
+    /// Starts an exchange. `initial` is the decoded initial response, if the client sent one. It may be
+    /// empty.
     pub fn start(mechanism: Mechanism, initial: Option<&[u8]>) -> (Self, Step) {
         let mut exchange = Self(match mechanism {
             Mechanism::Plain => State::Plain,
@@ -220,8 +222,8 @@ impl Exchange {
         NextChallenge { exchange, text: signature.into_bytes() }
     }
 
-    /// Continues after a token was not accepted: the client gets the reason as a challenge, and the exchange fails when
-    /// it has responded (RFC 7628 §3.2.2).
+    /// Continues after a token was not accepted. The client gets the reason as a challenge, and the exchange
+    /// fails after the client has responded (RFC 7628 §3.2.2).
     pub fn refuse_token() -> NextChallenge {
         let text = br#"{"status":"invalid_token","schemes":"bearer"}"#.to_vec();
         NextChallenge { exchange: Self(State::TokenRefused), text }
@@ -283,7 +285,7 @@ fn scram_step(message: Option<(Option<String>, String, scram::Request)>) -> Step
     Step::Credentials(Credentials { authorization_id, login, proof: Proof::Scram(request) })
 }
 
-/// `[authzid] NUL authcid NUL passwd` (RFC 4616 §2).
+/// Parses `[authzid] NUL authcid NUL passwd` (RFC 4616 §2).
 fn plain(message: &[u8]) -> Option<Credentials> {
     let mut parts = message.split(|octet| *octet == 0);
     let (authorization_id, login, password) = (parts.next()?, parts.next()?, parts.next()?);
@@ -298,7 +300,7 @@ fn plain(message: &[u8]) -> Option<Credentials> {
     Some(Credentials { authorization_id, login: text(login)?.to_owned(), proof: Proof::Password(password) })
 }
 
-/// `n,a=user@example.org,^Ahost=…^Aauth=Bearer TOKEN^A^A` (RFC 7628 §3.1, RFC 5801 §4).
+/// Parses `n,a=user@example.org,^Ahost=…^Aauth=Bearer TOKEN^A^A` (RFC 7628 §3.1, RFC 5801 §4).
 fn oauth_bearer(message: &[u8]) -> Option<Credentials> {
     let (header, pairs) = text(message)?.split_once('\u{1}')?;
     let (binding, wanted) = header.strip_suffix(',')?.split_once(',')?;
@@ -313,7 +315,7 @@ fn oauth_bearer(message: &[u8]) -> Option<Credentials> {
     token(wanted, pairs)
 }
 
-/// `user=user@example.org^Aauth=Bearer TOKEN^A^A`.
+/// Parses `user=user@example.org^Aauth=Bearer TOKEN^A^A`.
 fn xoauth2(message: &[u8]) -> Option<Credentials> {
     let (user, pairs) = text(message)?.strip_prefix("user=")?.split_once('\u{1}')?;
     token(Some(user.to_owned()).filter(|user| !user.is_empty()), pairs)
@@ -331,7 +333,7 @@ fn token(wanted: Option<String>, pairs: &str) -> Option<Credentials> {
     Some(Credentials { authorization_id: wanted, login, proof: Proof::Token(Secret::new(token.to_owned())) })
 }
 
-/// Returns non-empty UTF-8 without NUL.
+/// Returns the octets as a string if they are valid UTF-8, not empty, and contain no NUL.
 fn text(octets: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(octets).ok()?;
     (!text.is_empty() && !text.contains('\0')).then_some(text)
@@ -353,7 +355,7 @@ pub fn encode_line(challenge: &[u8]) -> String {
     STANDARD.encode(challenge)
 }
 
-/// Accepts missing padding, as some clients send it.
+/// A base64 decoder that accepts missing padding, because some clients omit the padding.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(base64::engine::DecodePaddingMode::Indifferent),

@@ -1,5 +1,5 @@
-//! SCRAM-SHA-256 and SCRAM-SHA-256-PLUS (RFC 5802, RFC 7677) without I/O: the server's side of the messages, and the
-//! keys of passwords.
+//! SCRAM-SHA-256 and SCRAM-SHA-256-PLUS (RFC 5802, RFC 7677) without I/O. This module implements the server's
+//! side of the exchange, and derives keys from passwords.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::new(10_000).expect("positi
 pub struct StoredPassword {
     /// Hash in PHC string format.
     pub hash: Secret<String>,
-    /// Its keys for SCRAM, to be added to those of the account.
+    /// The password's SCRAM keys, which must be added to the account's keys.
     pub scram: Option<ScramKeys>,
 }
 
@@ -30,7 +30,7 @@ pub struct StoredPassword {
 pub enum ChannelBinding {
     /// The connection offers no binding.
     NotOffered,
-    /// The connection offers a binding, but the client has chosen the mechanism without one.
+    /// The connection offers a binding, but the client has chosen the mechanism without channel binding.
     NotUsed,
     /// The value of `tls-exporter` (RFC 9266), which both sides must have.
     TlsExporter([u8; 32]),
@@ -53,14 +53,15 @@ pub struct ClientFirst {
     pub(super) authorization_id: Option<String>,
     pub(super) login: String,
     nonce: String,
-    /// The message after its header.
+    /// The message without its GS2 header (`client-first-message-bare`).
     bare: String,
-    /// What the second message must contain as `c=`: the header, and the binding of the channel.
+    /// The value that the client's second message must contain in `c=`: the GS2 header followed by the
+    /// channel binding data.
     bound: Vec<u8>,
 }
 
 impl ClientFirst {
-    /// Reads `n,[a=…],n=login,r=nonce`; with a binding it begins with `p=tls-exporter`.
+    /// Reads `n,[a=…],n=login,r=nonce`; with channel binding the message begins with `p=tls-exporter`.
     pub(super) fn parse(message: &str, binding: ChannelBinding) -> Option<Self> {
         let (flag, rest) = message.split_once(',')?;
         let (wanted, bare) = rest.split_once(',')?;
@@ -104,11 +105,11 @@ fn unescape(name: &str) -> Option<String> {
     (!text.is_empty() && !text.contains('\0')).then_some(text)
 }
 
-/// The server's first message, and what the client's answer is compared with.
+/// The server's first message, and the data needed to check the client's answer.
 #[derive(Debug)]
 pub struct Challenge {
     first: ClientFirst,
-    /// Both nonces.
+    /// The client's nonce followed by the server's nonce.
     nonce: String,
     text: String,
 }
@@ -120,7 +121,7 @@ impl Challenge {
         Self { first, nonce, text }
     }
 
-    /// Returns the message.
+    /// Returns the server's first message.
     pub(super) fn text(&self) -> &str {
         &self.text
     }
@@ -145,13 +146,14 @@ impl Challenge {
 pub struct ClientProof {
     pub(super) authorization_id: Option<String>,
     pub(super) login: String,
-    /// `AuthMessage`: what both sides sign.
+    /// `AuthMessage`, the text that both sides sign.
     signed: String,
     proof: [u8; 32],
 }
 
 impl ClientProof {
-    /// Returns the server's last message if the client knows the password of these keys.
+    /// Returns the server's last message if the proof shows that the client knows the password from which
+    /// `verifier` was derived.
     pub(super) fn verify(&self, verifier: &ScramVerifier) -> Option<String> {
         let (stored_key, server_key) = verifier.keys.expose().split_at(32);
         let mut client_key = sign(stored_key, self.signed.as_bytes());
@@ -175,8 +177,8 @@ pub(super) fn derive(password: &Secret<String>, salt: &[u8], iterations: NonZero
     ScramVerifier { iterations: iterations.get(), keys: Secret::new(keys) }
 }
 
-/// Prepares a password as clients do, by SASLprep (RFC 4013 §2). Omits the checks of SASLprep, because every
-/// correct password passes them.
+/// Prepares a password as clients do, by SASLprep (RFC 4013 §2). SASLprep's checks for prohibited input are
+/// omitted, because every correct password passes them.
 fn prepare(password: &str) -> Secret<String> {
     if password.is_ascii() {
         return Secret::new(password.to_owned());

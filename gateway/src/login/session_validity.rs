@@ -1,5 +1,5 @@
 //! Checks whether the account of an open session is still valid: sessions of all protocols end when the
-//! account is deleted or disabled, its password changes, or it becomes a shared mailbox.
+//! account is deleted or disabled, when its password changes, or when it becomes a shared mailbox.
 
 use std::sync::Arc;
 
@@ -11,12 +11,13 @@ pub enum SessionValidity {
     Valid(Arc<Account>),
     /// The session must end.
     Revoked,
-    /// The account could not be read, or only from an outdated replica. The session continues.
+    /// The account could not be read, or could be read only from an outdated replica. The session continues.
     Unknown,
 }
 
-/// Reads the account again. While the node has no quorum, it reads its local replica, which may be older than
-/// the session's record. For that reason a session is never ended on the basis of the local replica.
+/// Reads the account again. While the node has no quorum, the account comes from the local replica, which may
+/// be older than the account record that the session holds. For that reason a session is never ended on the
+/// basis of the local replica.
 pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidity {
     match directory.account_of_enabled_domain(known.id).await {
         Ok(MaybeStale { found: Some(found), is_current }) if is_good(&found, known) => {

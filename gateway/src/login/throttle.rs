@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::ranked_slots::{Likelihood, Rank};
 use crate::limits;
 
-/// Keyed hash of a login and source, or of a source.
+/// A keyed hash that identifies either a (login, source) pair or a source alone.
 pub(super) type Key = [u8; 16];
 
 /// Keys under which a login attempt is counted.
@@ -17,11 +17,11 @@ pub(super) type Key = [u8; 16];
 pub(super) struct AttemptKeys {
     /// Hash of login and source.
     pub(super) login_source: Key,
-    /// Hashes of the source and of the larger networks that may belong to the same customer. Each comes with
-    /// the factor by which the limit per source is multiplied for it. Empty if the source is exempt from that
-    /// limit.
+    /// Hashes of the source and of the larger networks that may belong to the same customer. Each hash is
+    /// paired with a factor; the limit for that network is the limit per source times the factor. The list is
+    /// empty if the source is exempt from the limit per source.
     pub(super) sources: [Option<(Key, usize)>; 3],
-    /// Keyed hash of login and password: the same wrong password counts only once.
+    /// Keyed hash of login and password. It ensures that the same wrong password is counted only once.
     pub(super) fingerprint: u64,
     /// Hash of the login, and 16 bits of a keyed hash of the password; `None` if the client has sent no password.
     pub(super) hint: Option<(Key, u16)>,
@@ -47,8 +47,9 @@ pub(super) enum Verification {
     Wrong,
     /// The password could not be verified.
     Unchecked,
-    /// The check was evicted from a full queue. The attempt stays counted for the login, since a correct
-    /// password would have had a better rank. The client may repeat the attempt.
+    /// The check was evicted from a full queue. The attempt stays counted for the login, since the password
+    /// was probably wrong: a correct password would have had a better rank. The client may repeat the
+    /// attempt.
     Evicted,
 }
 
@@ -57,14 +58,14 @@ struct TriedPassword {
     fingerprint: u64,
     at: Instant,
     wrong: bool,
-    /// Whether it is counted in [`Throttle::unsuccessful`].
+    /// Whether the attempt is counted in [`Throttle::unsuccessful`].
     is_counted: bool,
 }
 
 #[derive(Debug, Default)]
 struct LoginSourceFailures {
-    /// Different passwords tried recently. Includes those still being verified, so that parallel guesses
-    /// cannot exceed the limit.
+    /// The distinct passwords that were tried recently. Includes passwords that are still being verified, so
+    /// that parallel guesses cannot exceed the limit.
     tried: SmallVec<[TriedPassword; limits::LOGIN_FAILURES]>,
     locked_until: Option<Instant>,
 }
@@ -80,8 +81,8 @@ pub(super) struct Throttle {
     sources: ExpiringMap<Source>,
     /// Login and source pairs with a recent success.
     known: ExpiringMap<()>,
-    /// For each source, the number of distinct attempts that were wrong or evicted. It affects only ranks,
-    /// never locks.
+    /// For each source, the number of distinct attempts that were wrong or evicted. This number affects only
+    /// the rank of further attempts, and never causes a lock.
     unsuccessful: ExpiringMap<usize>,
     /// The hint of each login's last right password.
     hints: ExpiringMap<u16>,
@@ -142,8 +143,8 @@ impl Throttle {
             self.unsuccessful.live(&source, now).map_or(0, |count| count.saturating_sub(own) / share)
         };
         let failures = attempt.sources.into_iter().flatten().map(others).max().unwrap_or(0);
-        // Evicted attempts never lock a source. Without this limit, a source could therefore test any number
-        // of logins against their hints.
+        // Evicted attempts never lock a source. So hints are ignored once a source has too many unsuccessful
+        // attempts; otherwise the source could test any number of guesses against the hints.
         let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
         Rank { likelihood: if is_likely { Likelihood::Likely } else { Likelihood::Unlikely }, failures }
     }
@@ -192,7 +193,8 @@ impl Throttle {
         (*self.hints.live(&login, now)? == hint).then_some(login)
     }
 
-    /// Adds the attempt to the counts of its source, or removes it.
+    /// Adds the attempt to the counts of its source if `is_counted` is set, and otherwise removes it from
+    /// them.
     fn count_unsuccessful(&mut self, attempt: AttemptKeys, is_counted: bool, now: Instant) {
         let Some(tried) = self.tried(attempt, now).filter(|tried| tried.is_counted != is_counted) else {
             return;
@@ -207,7 +209,7 @@ impl Throttle {
     fn failed(&mut self, attempt: AttemptKeys, max: usize, now: Instant) {
         for (source, share) in attempt.sources.into_iter().flatten() {
             // The first failure starts the window in which failures are counted. The failure that reaches the
-            // limit restarts it, so that the lock has its full duration.
+            // limit restarts the window, so that the lock has its full duration.
             let fills = |source: &mut Source| source.failures + 1 == limits::SOURCE_FAILURES * share;
             let renewed = self.sources.live(&source, now).is_some_and(fills);
             let open = self.sources.expiry(&source, now).filter(|_| !renewed);
@@ -246,8 +248,8 @@ fn most_failures(known: bool) -> usize {
 /// Map with expiring entries. When it is full, the oldest entry is evicted.
 struct ExpiringMap<V> {
     entries: HashMap<Key, (Instant, V)>,
-    /// Queue for expiry and eviction: one element per entry. Its time is outdated if the entry was extended
-    /// since.
+    /// Queue for expiry and eviction: one element per entry. An element's time is outdated if the entry's
+    /// expiry was extended after the element was queued.
     order: VecDeque<(Instant, Key)>,
     max: usize,
 }

@@ -55,8 +55,8 @@ fn code(secret: &[u8], step: u64) -> String {
     format!("{:06}", (value & 0x7fff_ffff) % 1_000_000)
 }
 
-/// Returns which valid code the typed text is at time `now`, if any. Ignores spaces. The caller must refuse a
-/// code that was used before.
+/// Checks the typed text against the codes that are valid at `now` and against the recovery codes, and
+/// returns the match, if any. Ignores spaces. The caller must refuse a code that was used before.
 pub fn find(factor: &SecondFactor, typed: &str, now: Timestamp) -> Option<CodeMatch> {
     let digits: String = typed.chars().filter(|one| !one.is_whitespace()).collect();
     let present = u64::try_from(now.as_secs().div_euclid(STEP_SECONDS)).ok()?;
@@ -71,7 +71,7 @@ pub fn find(factor: &SecondFactor, typed: &str, now: Timestamp) -> Option<CodeMa
     factor.recovery_codes.contains(&recovery).then_some(CodeMatch::Recovery(recovery))
 }
 
-/// Returns new recovery codes and their hashes. They look like app passwords, and are as hard to guess.
+/// Returns new recovery codes and their hashes. The codes look like app passwords, and are as hard to guess.
 pub fn recovery_codes() -> (Vec<String>, Vec<[u8; 16]>) {
     let codes = (0..RECOVERY_CODES).map(|_| app_password::generate());
     codes.filter_map(|code| Some((code.expose().clone(), app_password::hash(&code)?))).unzip()
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn codes_match_rfc_6238() {
-        // Appendix B, the last six digits.
+        // The test vectors of RFC 6238 Appendix B, reduced to their last six digits.
         for (seconds, expected) in [
             (59, "287082"),
             (1_111_111_109, "081804"),

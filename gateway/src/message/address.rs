@@ -13,11 +13,12 @@ pub type HeaderText<'a> = Cow<'a, [u8]>;
 
 /// An address structure of ENVELOPE: a mailbox, or the start or end of a group.
 ///
-/// A mailbox has a `host`, which is empty if the field has none. A group starts with an entry that has the
-/// group's name as `mailbox` and no host, and ends with an entry that has neither.
+/// A mailbox always has a `host`, which is empty if the address has no domain. A group starts with an entry
+/// that has the group's name as `mailbox` and no host, and ends with an entry that has neither mailbox nor
+/// host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HeaderAddress<'a> {
-    /// The display name, or a comment in its place; without quoting.
+    /// The display name without quoting. If there is no display name, a comment is used instead.
     pub name: Option<HeaderText<'a>>,
     /// The obsolete source route (`@a,@b`).
     pub route: Option<HeaderText<'a>>,
@@ -28,12 +29,13 @@ pub struct HeaderAddress<'a> {
 }
 
 impl HeaderAddress<'_> {
-    /// Returns whether this is text without a domain, such as part of a name that should be quoted.
+    /// Returns whether this is text without a domain, such as part of a display name that lacks its quotes.
     pub fn is_without_domain(&self) -> bool {
         self.host.as_ref().is_some_and(|host| host.is_empty())
     }
 
-    /// Returns the address in the directory's form; `None` for group marks and invalid addresses.
+    /// Returns the address in the directory's form; `None` for the start or end of a group, and for an
+    /// invalid address.
     pub fn to_address(&self) -> Option<types::Address> {
         let local = std::str::from_utf8(self.mailbox.as_deref()?).ok()?;
         let domain = std::str::from_utf8(self.host.as_deref()?).ok()?;
@@ -69,8 +71,8 @@ pub fn parse_all_readings(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     list
 }
 
-/// After this many unbalanced quotes or brackets, further ones count as plain letters. This keeps parsing
-/// linear.
+/// After this many unbalanced quotes or brackets, further ones are treated as ordinary characters. This keeps
+/// the parsing time linear.
 pub(super) const UNBALANCED: usize = 8;
 
 #[derive(Default)]
@@ -85,7 +87,7 @@ struct Item {
     at_sign: Option<usize>,
     /// Whether white space or a comment follows the last word.
     is_word_ended: bool,
-    /// Whether the last word ends with `.` or `@`, outside of quotes: the next one continues it.
+    /// Whether the last word ends with an unquoted `.` or `@`, so that the next word continues it.
     continues: bool,
     comment: Option<Vec<u8>>,
     angle: Option<HeaderAddress<'static>>,
@@ -138,7 +140,8 @@ impl Parser<'_> {
             return self.word(word, None, false);
         }
         let special = |octet: &u8| b" \t\r\n\0,;:<>\"(".contains(octet);
-        // The first octet may be an unbalanced quote or bracket, which counts as a letter here.
+        // The first octet may be an unbalanced quote or bracket, which is treated as an ordinary character
+        // here.
         let end = self.rest[1..].iter().position(special).map_or(self.rest.len(), |end| end + 1);
         let (word, rest) = self.rest.split_at(end);
         self.rest = rest;
@@ -147,9 +150,9 @@ impl Parser<'_> {
         self.item.continues = matches!(word.last(), Some(b'.' | b'@'));
     }
 
-    /// Appends a word; `at_sign` is the position of its last `@`. White space separates words unless `.` or `@`
-    /// is beside it (RFC 5322 §4.4), so that a name, or another address, may stand before an address without
-    /// angle brackets.
+    /// Appends a word; `at_sign` is the position of its last `@`. White space separates words unless it is
+    /// next to a `.` or `@` (RFC 5322 §4.4). An address without angle brackets is therefore recognized even
+    /// after a name or another address.
     fn word(&mut self, word: &[u8], at_sign: Option<usize>, continues: bool) {
         let is_separate = self.item.is_word_ended && !continues && !self.item.spec.is_empty();
         let is_complete = self.item.angle.is_some();
@@ -197,7 +200,8 @@ impl Parser<'_> {
         true
     }
 
-    /// Reads `<route:local@domain>`. Without a closing bracket it ends at the next comma (RFC 7103 §7.1.3).
+    /// Reads `<route:local@domain>`. Without a closing bracket the address ends at the next comma
+    /// (RFC 7103 §7.1.3).
     fn angle(&mut self) {
         if self.item.angle.is_some() {
             // A comma is missing. Start a new entry, so that no address hides another.
@@ -249,8 +253,8 @@ impl Parser<'_> {
     }
 }
 
-/// Returns the length of the text inside angle brackets: up to `>` outside quotes, else up to a comma or
-/// semicolon, else all.
+/// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. If there is none,
+/// it ends at a comma or semicolon, or else at the end of the input.
 fn angle_length(inner: &[u8], unbalanced: &mut usize) -> usize {
     let mut quoted = false;
     let mut fallback = None;
@@ -303,8 +307,8 @@ fn plain_addr_spec(mut rest: &[u8]) -> (Vec<u8>, Option<usize>) {
 /// Maximum length of an encoded word, in octets. RFC 2047 §2 permits 75; some programs write more.
 const ENCODED_WORD_OCTETS: usize = 300;
 
-/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. Accepts specials,
-/// which RFC 2047 §5 forbids in a phrase, as some programs write them.
+/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. Accepts special
+/// characters because some programs write them, although RFC 2047 §5 forbids them in a phrase.
 fn encoded_word(octets: &[u8]) -> Option<usize> {
     let word = octets.get(..octets.len().min(ENCODED_WORD_OCTETS))?.strip_prefix(b"=?")?;
     let charset = memchr::memchr(b'?', word)?;
@@ -373,7 +377,7 @@ pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Returns an octet after a backslash; `None` for CR, LF and NUL, which header text cannot contain.
+/// Returns the octet that a backslash quotes; `None` for CR, LF and NUL, which header text cannot contain.
 fn kept(octet: u8) -> Option<u8> {
     (!matches!(octet, b'\r' | b'\n' | 0)).then_some(octet)
 }
@@ -384,7 +388,7 @@ mod tests {
 
     use super::*;
 
-    /// `name|route|mailbox|host`, with `-` for NIL.
+    /// Formats each parsed entry as `name|route|mailbox|host`, with `-` for NIL.
     fn shown(value: &str) -> Vec<String> {
         let text = |text: &Option<HeaderText<'_>>| match text {
             Some(text) => String::from_utf8_lossy(text).into_owned(),

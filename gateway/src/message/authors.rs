@@ -20,7 +20,7 @@ pub struct Authors {
 }
 
 /// Returns the authors in a header section. Includes repeated fields, since mail programs differ in which of
-/// them they show.
+/// the fields they show.
 pub fn authors(section: &[u8]) -> Authors {
     let mut authors = Authors::default();
     for name in ["Resent-From", "Resent-Sender"] {

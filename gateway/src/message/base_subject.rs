@@ -1,9 +1,9 @@
-//! The base subject of a message, by which SORT and THREAD compare subjects (RFC 5256 §2.1): without `Re:`,
-//! `Fwd:`, list names in brackets and the like.
+//! The base subject of a message, by which SORT and THREAD compare subjects (RFC 5256 §2.1). It is the
+//! subject without `Re:`, `Fwd:`, list names in brackets and the like.
 
 use super::encoded_word;
 
-/// A subject without its artifacts.
+/// A subject without reply and forward markers or list names.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BaseSubject {
     /// The decoded text.
@@ -54,7 +54,7 @@ impl BaseSubject {
 
 /// The `subj-blob`s at the start of a text, such as `[list] `.
 struct Blobs<'a> {
-    /// The text from the last blob on; the whole text if there is no blob.
+    /// The text starting at the last blob, or the whole text if there is no blob.
     last: &'a str,
     after: &'a str,
 }
@@ -75,7 +75,8 @@ fn after_blob(text: &str) -> Option<&str> {
     Some(inner[end..].strip_prefix(']')?.trim_start_matches(' '))
 }
 
-/// Returns what follows a `subj-refwd`: `re`, `fw` or `fwd`, perhaps a blob, and a colon.
+/// Returns the text after a `subj-refwd`, which consists of `re`, `fw` or `fwd`, an optional blob, and a
+/// colon.
 fn after_reply_mark(text: &str) -> Option<&str> {
     let after = ["re", "fwd", "fw"].into_iter().find_map(|mark| strip_start(text, mark))?;
     let after = after.trim_start_matches(' ');

@@ -20,8 +20,8 @@ pub fn decode<'a>(charset: &[u8], octets: &'a [u8]) -> Cow<'a, str> {
     encoding(charset, octets).decode_without_bom_handling(octets).0
 }
 
-/// Returns the decoder for a charset. If the charset is missing or unknown: UTF-8 if `sample` is valid UTF-8,
-/// else Windows-1252.
+/// Returns the decoder for a charset. If the charset is missing or unknown, it chooses UTF-8 if `sample` is
+/// valid UTF-8, and Windows-1252 otherwise.
 pub(super) fn encoding(charset: &[u8], sample: &[u8]) -> &'static Encoding {
     match declared(charset) {
         Some(found) => found,
@@ -30,17 +30,19 @@ pub(super) fn encoding(charset: &[u8], sample: &[u8]) -> &'static Encoding {
     }
 }
 
-/// Returns the decoder for a charset; `None` if it is missing or unknown, so that it is guessed from the text.
+/// Returns the decoder for a charset. Returns `None` if the charset is missing or unknown; the caller must
+/// then guess it from the text.
 pub(super) fn declared(charset: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label(charset).filter(|_| !is_unspecified(charset))
 }
 
-/// Returns whether the charset is missing or US-ASCII, which some programs declare for text in any charset.
+/// Returns whether the charset is missing or US-ASCII. Some programs declare US-ASCII whatever charset they
+/// use.
 fn is_unspecified(charset: &[u8]) -> bool {
     charset.is_empty() || charset.eq_ignore_ascii_case(b"us-ascii") || charset.eq_ignore_ascii_case(b"ascii")
 }
 
-/// Returns whether octets below 128 can encode other characters than ASCII, as in UTF-7 or ISO-2022-JP.
+/// Returns whether octets below 128 can encode characters other than ASCII, as in UTF-7 or ISO-2022-JP.
 fn is_stateful(charset: &[u8]) -> bool {
     is_wide(charset) || starts_with_any(charset, &[b"utf-7", b"iso-2022", b"hz-", b"csiso2022"])
 }

@@ -8,13 +8,13 @@ use sterna_storage::types::Timestamp;
 use super::header::{self, Field};
 use super::{address, date, seven_bit};
 
-/// Changes to a message's header, without a copy of the message: lines to put in front, and the ranges of the
-/// message that stay.
+/// Changes to a message's header. They are described without copying the message, as lines to prepend and
+/// ranges of the message to keep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeaderChanges {
     prefix: Vec<u8>,
-    // Ascending, cut only between header fields. The last range extends to the end of the message and may be
-    // empty.
+    // The ranges are in ascending order, and begin and end only between header fields. The last range extends
+    // to the end of the message and may be empty.
     kept: Vec<Range<usize>>,
 }
 
@@ -35,8 +35,8 @@ impl HeaderChanges {
     }
 }
 
-/// Adds Date and Message-ID if they are missing or invalid: some servers refuse such mail. Removes Bcc and
-/// Resent-Bcc (RFC 5322 §3.6.3), and an mbox separator (`From …`) in the first line.
+/// Adds Date and Message-ID if they are missing or invalid, because some servers refuse such mail. Removes
+/// Bcc and Resent-Bcc (RFC 5322 §3.6.3), and an mbox separator (`From …`) in the first line.
 pub fn clean_up(message: &[u8], host: &str, now: Timestamp) -> HeaderChanges {
     let section = &message[..header::length(message)];
     let (mut has_date, mut has_id) = (false, false);

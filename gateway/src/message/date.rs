@@ -1,4 +1,4 @@
-//! Dates of header fields (RFC 5322 §3.3): written into Received and Date, read for SEARCH keys such as
+//! Formats dates for Received and Date fields (RFC 5322 §3.3), and parses dates for SEARCH keys such as
 //! SENTON.
 
 use sterna_storage::types::Timestamp;
@@ -12,8 +12,8 @@ pub fn rfc5322(time: Timestamp) -> String {
     format!("{weekday}, {} {month} {:04} {hour:02}:{minute:02}:{second:02} +0000", day.day, day.year)
 }
 
-/// Returns the day of a Date field as written, without regard to its time zone, as SENTBEFORE, SENTON and
-/// SENTSINCE compare it (RFC 9051 §6.4.4); `None` if it is invalid.
+/// Returns the day of a Date field as written, ignoring the time zone; `None` if the field is invalid.
+/// SENTBEFORE, SENTON and SENTSINCE compare this day (RFC 9051 §6.4.4).
 pub fn day(value: &[u8]) -> Option<Day> {
     let date = read(value)?;
     Day::new(date.year.into(), date.month, date.day)
@@ -33,7 +33,7 @@ pub fn with_zone(value: &[u8]) -> Option<(Timestamp, i32)> {
     Some((Timestamp::from_secs(date.to_timestamp()), zone))
 }
 
-/// Parses a date; one without a zone counts as UTC.
+/// Parses a date. A date without a time zone is taken as UTC.
 fn read(value: &[u8]) -> Option<mail_parser::DateTime> {
     let text = String::from_utf8_lossy(value);
     let parse = |text: &str| {

@@ -30,8 +30,8 @@ fn failed(selector: &str, reason: impl ToString) -> DkimError {
     DkimError { selector: selector.to_owned(), reason: reason.to_string() }
 }
 
-/// Generates a key: RSA with 2048 bits (RFC 8301 §3.2), or Ed25519. Takes up to a second: do not call it in
-/// an async task.
+/// Generates a key: RSA with 2048 bits (RFC 8301 §3.2), or Ed25519. This takes up to a second, so do not call
+/// it in an async task.
 pub fn generate(selector: &str, algorithm: DkimAlgorithm, now: Timestamp) -> Result<DkimKey, DkimError> {
     let (private_key, public_key) = match algorithm {
         DkimAlgorithm::RsaSha256 => generate_rsa().map_err(|error| failed(selector, error))?,
@@ -62,8 +62,8 @@ pub fn dns_record(domain: &DomainName, key: &DkimKey) -> (String, String) {
     (name, format!("v=DKIM1; k={kind}; p={}", STANDARD.encode(&key.public_key)))
 }
 
-/// Fields that every signature covers once more than they occur, so that none can be added later (RFC 6376
-/// §5.4 and §8.15).
+/// Fields that every signature lists one more time than they occur, so that no further field with one of
+/// these names can be added later (RFC 6376 §5.4 and §8.15).
 const SIGNED: [&str; 13] = [
     "From",
     "Reply-To",
@@ -95,7 +95,8 @@ const LIST_FIELDS: [&str; 7] = [
 /// Signs with every key of one domain.
 pub struct Signer {
     keys: Vec<Key>,
-    /// The same keys, for messages that have one of [`LIST_FIELDS`].
+    /// The same keys, set up to sign [`LIST_FIELDS`] too. They are used for messages that have one of those
+    /// fields.
     of_lists: Vec<Key>,
 }
 
@@ -121,7 +122,8 @@ impl Signer {
         self.sign_with_fields(b"", message)
     }
 
-    /// As [`Self::sign`], for a message with further fields in front of it, each with its CRLF.
+    /// Works like [`Self::sign`], for a message that is preceded by the header fields in `front`, each with
+    /// its CRLF.
     pub fn sign_with_fields(&self, front: &[u8], message: &[u8]) -> Result<Vec<u8>, DkimError> {
         let mut fields = Vec::with_capacity(1024);
         let header = header::length(message);
@@ -276,7 +278,7 @@ mod tests {
         let mut signed = signer.sign(message).expect("signed");
         signed.extend_from_slice(message);
         assert_eq!(verify(&zone, &signed).await, [DkimResult::Pass, DkimResult::Pass]);
-        // A mailing list that adds fields but changes nothing.
+        // Simulate a mailing list that adds fields but changes nothing else.
         let passed_on = [b"Sender: l@list.example\r\nList-Id: <l.list.example>\r\n", &signed[..]].concat();
         assert_eq!(verify(&zone, &passed_on).await, [DkimResult::Pass, DkimResult::Pass]);
         signed.extend_from_slice(b"more");
@@ -321,7 +323,8 @@ mod tests {
             let compact: String = fields.split_ascii_whitespace().collect();
             compact.split("bh=").nth(1).and_then(|rest| rest.split(';').next()).expect("a hash").to_owned()
         };
-        // From `printf 'Hi\r\n' | openssl dgst -sha256 -binary | base64`, and the same for empty input.
+        // The expected hashes come from `printf 'Hi\r\n' | openssl dgst -sha256 -binary | base64`, and the
+        // same for empty input.
         let (hi, nothing) =
             ("j+uJ1+KwQjMpdNiCngwvlv2FTzZnzkokoCYASnN36NE=", "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=");
         for body in ["Hi", "Hi\r\n", "Hi\r\n \r\n", "Hi \t\r\n\r\n \t\r\n\r\n"] {

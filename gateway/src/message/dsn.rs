@@ -1,5 +1,5 @@
-//! Writes delivery status notifications: `multipart/report` with a text for people, fields for programs, and
-//! the message or its header (RFC 3464, RFC 6522; RFC 6533 for UTF-8 addresses).
+//! Writes delivery status notifications: `multipart/report` with a human-readable part, a machine-readable
+//! part, and the original message or its header (RFC 3464, RFC 6522; RFC 6533 for UTF-8 addresses).
 
 use std::fmt::Write;
 
@@ -37,7 +37,7 @@ impl Action {
 pub struct ReportedRecipient<'a> {
     /// The address that delivery was attempted to, in SMTP's form without angle brackets.
     pub address: &'a str,
-    /// ORCPT as given, still in xtext: `rfc822;bob@example.org` (RFC 3461 §4.2).
+    /// The ORCPT parameter as the client sent it, still in xtext: `rfc822;bob@example.org` (RFC 3461 §4.2).
     pub original: Option<&'a str>,
     /// The action to report.
     pub action: Action,
@@ -45,7 +45,7 @@ pub struct ReportedRecipient<'a> {
     pub status: &'a str,
     /// The host that replied, if any.
     pub remote_host: Option<&'a str>,
-    /// That host's reply, or a description of the local error.
+    /// The remote host's reply, or a description of the local error.
     pub text: &'a str,
     /// Time of the last attempt.
     pub last_attempt: Option<Timestamp>,
@@ -56,7 +56,7 @@ pub struct ReportedRecipient<'a> {
 /// How much of the message to return.
 #[derive(Debug, Clone, Copy)]
 pub enum Returned<'a> {
-    /// Its header section.
+    /// Only the message's header section.
     Header(&'a [u8]),
     /// The whole message; above [`limits::DSN_RETURN_OCTETS`] only its header is returned.
     Full(&'a [u8]),
@@ -67,9 +67,10 @@ pub enum Returned<'a> {
 pub struct Report<'a> {
     /// This server's name.
     pub host: &'a str,
-    /// The sender of the message, which gets the report, in SMTP's form without angle brackets.
+    /// The sender of the original message, in SMTP's form without angle brackets. The report is sent to this
+    /// address.
     pub sender: &'a str,
-    /// ENVID as given, still in xtext (RFC 3461 §4.4).
+    /// The ENVID parameter as the client sent it, still in xtext (RFC 3461 §4.4).
     pub envelope_id: Option<&'a str>,
     /// When the message arrived here.
     pub arrived: Timestamp,
@@ -88,9 +89,9 @@ pub struct Report<'a> {
 pub struct Composed {
     /// The whole message.
     pub octets: Vec<u8>,
-    /// Whether it needs 8BITMIME.
+    /// Whether sending the report requires 8BITMIME.
     pub is_8bit: bool,
-    /// Whether it needs SMTPUTF8.
+    /// Whether sending the report requires SMTPUTF8.
     pub smtputf8: bool,
 }
 
@@ -109,7 +110,7 @@ pub fn compose(report: &Report<'_>) -> Composed {
     Composed { octets, is_8bit, smtputf8: global }
 }
 
-/// Returns whether an address can only be written in UTF-8.
+/// Returns whether any address in the report can be written only in UTF-8.
 fn needs_utf8(report: &Report<'_>) -> bool {
     !report.sender.is_ascii() || !report.recipients.iter().all(|recipient| recipient.address.is_ascii())
 }
@@ -275,7 +276,7 @@ fn push_returned(out: &mut Vec<u8>, report: &Report<'_>, boundary: &str, global:
     out.extend_from_slice(octets);
 }
 
-/// Maximum length of another host's reply, in characters: enough for a long one of many lines.
+/// Maximum length of another host's reply, in characters: enough for a long multi-line reply.
 const TEXT_CHARACTERS: usize = 800;
 
 /// Replaces control characters and line ends by spaces, and non-ASCII characters by `?` unless `utf8` is set.

@@ -12,7 +12,8 @@ pub fn decode(value: &[u8]) -> Cow<'_, str> {
         return charset::decode(b"", value);
     }
     let mut text = String::with_capacity(value.len());
-    // Octets of consecutive encoded words in one charset: a character may be split between them.
+    // Consecutive encoded words in the same charset are collected and decoded together, because a character
+    // may be split between two words.
     let mut pending: Option<(&[u8], Vec<u8>)> = None;
     let mut rest = value;
     while !rest.is_empty() {
@@ -46,7 +47,8 @@ pub fn decode(value: &[u8]) -> Cow<'_, str> {
 }
 
 /// Returns whether the octets end with the escape sequence by which ISO-2022 text returns to ASCII. The next
-/// encoded word then begins with another escape sequence, and decoders report two in a row as an error.
+/// encoded word then begins with another escape sequence, and decoders report two escape sequences in a row
+/// as an error.
 fn is_back_in_ascii(octets: &[u8]) -> bool {
     octets.ends_with(b"\x1b(B") || octets.ends_with(b"\x1b(J")
 }

@@ -4,7 +4,7 @@ use super::{Kind, Summary};
 use crate::limits;
 
 /// Checks that every range is within the message, that children are in order within their parents, that each
-/// part agrees with its kind, and that the summary survives encoding and decoding.
+/// part is consistent with its `Kind`, and that the summary survives encoding and decoding.
 pub fn assert_sound(message: &[u8]) {
     let summary = Summary::from_message(message);
     let parts = summary.structure.parts();

@@ -1,4 +1,5 @@
-//! Header sections: their length, fields, and subsets of fields (RFC 5322 §2.2, RFC 9051 §6.4.5.1).
+//! Finds the length of a header section, iterates over its fields, and selects subsets of them
+//! (RFC 5322 §2.2, RFC 9051 §6.4.5.1).
 //!
 //! Only an empty line ends a header section (RFC 7103 §7.2, first behaviour): lines that are not fields are
 //! skipped, not removed. Lines end in LF, with or without CR. Nothing is decoded here.
@@ -32,8 +33,8 @@ impl<'a> Field<'a> {
     }
 }
 
-/// Returns the length of the header section at the start of `octets`, including its empty line; all of
-/// `octets` if there is no empty line.
+/// Returns the length of the header section at the start of `octets`, including its empty line. If there is
+/// no empty line, returns the length of `octets`.
 pub fn length(octets: &[u8]) -> usize {
     let mut line = 0;
     loop {
@@ -55,7 +56,7 @@ pub fn fields(section: &[u8]) -> impl Iterator<Item = Field<'_>> {
         .take(limits::HEADER_FIELDS)
 }
 
-/// Returns whether the section exceeds the limits up to which [`fields`] reads.
+/// Returns whether the section is too long, or has too many fields, for [`fields`] to read all of it.
 pub fn exceeds_limits(section: &[u8]) -> bool {
     section.len() > limits::HEADER_OCTETS
         || Fields { section, offset: 0 }.nth(limits::HEADER_FIELDS).is_some()
@@ -121,8 +122,9 @@ pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(value.iter().copied().filter(|octet| !unwanted(octet)).collect())
 }
 
-/// Returns the fields with a name in `names` (with `exclude`: all others), unchanged, then the section's
-/// empty line if it has one: `HEADER.FIELDS` and `HEADER.FIELDS.NOT` of RFC 9051 §6.4.5.1.
+/// Returns the fields that are named in `names`, unchanged. With `exclude` it returns all other fields
+/// instead. If the section ends with an empty line, so does the result. This implements `HEADER.FIELDS` and
+/// `HEADER.FIELDS.NOT` of RFC 9051 §6.4.5.1.
 pub fn filter<N: AsRef<[u8]>>(section: &[u8], names: &[N], exclude: bool) -> Vec<u8> {
     let compare = |one: &[u8], other: &[u8]| {
         one.iter().map(u8::to_ascii_lowercase).cmp(other.iter().map(u8::to_ascii_lowercase))

@@ -37,7 +37,7 @@ impl<'a> ImapEnvelope<'a> {
         envelope
     }
 
-    /// Stores the field if it is one of the ten.
+    /// Stores the field if it is one of the ten fields of ENVELOPE.
     pub(super) fn take(&mut self, field: &header::Field<'a>) {
         // Comparing lengths first avoids most comparisons of names.
         match field.name.len() {
@@ -57,12 +57,12 @@ impl<'a> ImapEnvelope<'a> {
         }
     }
 
-    /// Returns the entries of Sender, or those of From if it is absent or empty.
+    /// Returns the entries of Sender, or the entries of From if Sender is absent or empty.
     pub fn sender(&self) -> &[HeaderAddress<'a>] {
         if self.sender.is_empty() { &self.from } else { &self.sender }
     }
 
-    /// Returns the entries of Reply-To, or those of From if it is absent or empty.
+    /// Returns the entries of Reply-To, or the entries of From if Reply-To is absent or empty.
     pub fn reply_to(&self) -> &[HeaderAddress<'a>] {
         if self.reply_to.is_empty() { &self.from } else { &self.reply_to }
     }

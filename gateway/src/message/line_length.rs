@@ -1,5 +1,5 @@
-//! Rewrites messages with lines that are longer than RFC 5322 §2.1.1 permits: many servers refuse them. Folds
-//! header lines, and encodes parts.
+//! Rewrites messages that have longer lines than RFC 5322 §2.1.1 permits, because many servers refuse such
+//! messages. It folds header lines and encodes the bodies of parts.
 
 use super::part_encoding;
 use crate::limits::LINE_OCTETS;
@@ -16,8 +16,8 @@ pub fn has_long_line(octets: &[u8]) -> bool {
 }
 
 /// Returns the message with shorter lines. The decoded content of every part stays the same. Parts of
-/// `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1); neither are
-/// parts with an unknown encoding.
+/// `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1). Parts with an
+/// unknown encoding are not changed either.
 ///
 /// The result is at most 50% longer than the message.
 pub fn shorten_lines(message: &[u8]) -> Vec<u8> {

@@ -1,4 +1,4 @@
-//! The MAILBOXID of a mailbox (RFC 8474), which IMAP clients see and Sieve scripts name.
+//! The MAILBOXID of a mailbox (RFC 8474), which IMAP clients see and Sieve scripts refer to.
 
 use sterna_storage::types::AccountId;
 

@@ -23,16 +23,17 @@ const LIST_FIELDS: [&str; 9] = [
 /// A mailing list.
 #[derive(Debug, Clone, Copy)]
 pub struct MailingList<'a> {
-    /// Its address: the local part consists of letters, digits, `-`, `_` and `.`.
+    /// The list's address. Its local part consists of letters, digits, `-`, `_` and `.`.
     pub address: &'a Address,
-    /// Its name; may be empty.
+    /// The list's name, which may be empty.
     pub name: &'a str,
-    /// The address of its owners.
+    /// The address of the list's owners.
     pub owners: &'a Address,
 }
 
 impl MailingList<'_> {
-    /// Returns the fields that all copies have, each with its CRLF. The first one lets the list recognize its mail.
+    /// Returns the fields that are added to all copies, each with its CRLF. The first field lets the list
+    /// recognize its own mail.
     pub fn fields(&self) -> String {
         let Self { address, name, owners } = self;
         let mut id = Vec::new();
@@ -46,7 +47,7 @@ impl MailingList<'_> {
         )
     }
 
-    /// Returns the identifier: the address with a dot in place of the `@`.
+    /// Returns the list identifier for List-Id: the address with a dot in place of the `@`.
     fn id(&self) -> String {
         format!("{}.{}", self.address.local_part().to_lowercase(), self.address.domain())
     }
@@ -62,8 +63,8 @@ impl MailingList<'_> {
     }
 
     /// Returns the message without the fields of other lists. If `is_author` is set, the list replaces the
-    /// author in From, and the original author moves to Reply-To unless the message has that field. Returns
-    /// `None` if the message can stay unchanged, which keeps its signatures valid.
+    /// author in From, and the original author moves to Reply-To unless the message already has a Reply-To
+    /// field. Returns `None` if the message can stay unchanged, which keeps its signatures valid.
     pub fn adapted(&self, message: &[u8], is_author: bool) -> Option<Vec<u8>> {
         let section = &message[..header::length(message)];
         let is_foreign = |field: &header::Field<'_>| LIST_FIELDS.iter().any(|name| field.is(name));

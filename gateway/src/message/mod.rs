@@ -1,7 +1,7 @@
 //! Parses and writes messages: MIME structure, summary, Received fields, clean-up at submission, DSNs. Works
 //! on octets in memory, without I/O.
 
-// A header and its fields.
+// Modules for the header and its fields.
 pub mod address;
 pub mod authors;
 pub mod base_subject;
@@ -32,7 +32,7 @@ pub mod transfer_encoding;
 // CPU-bound work on large messages.
 pub mod offload;
 
-// What the server writes into messages.
+// Modules for the fields and messages that the server writes.
 pub mod dkim;
 pub mod dsn;
 pub mod line_length;

@@ -1,15 +1,15 @@
 //! Parses values with parameters: Content-Type and Content-Disposition (RFC 2045 §5.1, RFC 2183, RFC 2231).
 //!
-//! Continuations (`name*0`, `name*1*`) are joined. Extended values (`charset'language'percent-encoded`) stay
-//! under the name with `*`, since mail clients decode them. Only `boundary` and `charset`, which the server
-//! itself needs, are decoded.
+//! Continuations (`name*0`, `name*1*`) are joined. Extended values (`charset'language'percent-encoded`) are
+//! left encoded and keep the `*` in their name, since mail clients decode them. Only `boundary` and
+//! `charset`, which the server itself needs, are decoded.
 
 use std::borrow::Cow;
 
 use super::address::{HeaderText, UNBALANCED, comment, quoted_string};
 use crate::limits;
 
-/// Name as written, and value without quoting.
+/// A parameter: its name as written, and its value without quoting.
 pub type Parameter<'a> = (HeaderText<'a>, HeaderText<'a>);
 
 /// Returns the value before the first semicolon, and at most [`limits::MIME_PARAMETERS`] parameters.
@@ -133,7 +133,8 @@ fn skip_cfws<'v>(mut octets: &'v [u8], unbalanced: &mut usize) -> &'v [u8] {
     }
 }
 
-/// Splits `base*index` or `base*index*` (RFC 2231 §3 and §4.1) into base, index, and whether it is extended.
+/// Splits `base*index` or `base*index*` (RFC 2231 §3 and §4.1) into base, index, and whether the value is an
+/// extended value.
 fn continuation(name: &[u8]) -> Option<(&[u8], usize, bool)> {
     let (name, extended) = match name.strip_suffix(b"*") {
         Some(name) => (name, true),

@@ -58,14 +58,14 @@ enum DefaultType {
 /// A part that has not ended yet.
 struct OpenPart<'a> {
     index: usize,
-    /// Empty if the part has no delimiters, or after the closing one.
+    /// The multipart's boundary. It is empty for other parts, and after the closing delimiter.
     boundary: HeaderText<'a>,
     lines_before: u64,
 }
 
 struct Delimiter {
     line: Range<usize>,
-    /// Index in `open` of the multipart that it belongs to.
+    /// Index in `open` of the multipart that the delimiter belongs to.
     level: usize,
     closes: bool,
 }
@@ -75,7 +75,8 @@ struct Parser<'a> {
     parts: Vec<Part<'a>>,
     open: Vec<OpenPart<'a>>,
     delimiters: memmem::Finder<'static>,
-    /// A position and the number of line ends before it. Later positions must not be smaller.
+    /// The last position up to which line ends were counted, and their number. Counting only moves forward
+    /// from here.
     counted: (usize, u64),
 }
 
@@ -147,9 +148,9 @@ impl<'a> Parser<'a> {
         self.delimiters.find_iter(rest).find_map(|found| self.delimiter_at(position + found + 1))
     }
 
-    /// Returns the delimiter in the line that begins at `start`. Text after the boundary is permitted (RFC
-    /// 2046 §5.1.1), so several boundaries may match: prefers an exact match, innermost first, then the
-    /// longest boundary.
+    /// Returns the delimiter in the line that begins at `start`. Text after the boundary is permitted
+    /// (RFC 2046 §5.1.1), so several boundaries may match. The innermost exact match is preferred. If no
+    /// match is exact, the longest boundary is used.
     fn delimiter_at(&self, start: usize) -> Option<Delimiter> {
         let rest = self.message[start..].strip_prefix(b"--")?;
         let end = memchr::memchr(b'\n', rest).map_or(rest.len(), |end| end + 1);
@@ -172,7 +173,8 @@ impl<'a> Parser<'a> {
         best.map(|(_, delimiter)| delimiter)
     }
 
-    /// Ends every open part from `level` upward at `end`, or at the start of its body if that is later.
+    /// Closes the open part at `level` and all parts nested in it. Each part ends at `end`, or at the start
+    /// of its body if that is later.
     fn close_down_to(&mut self, level: usize, mut end: usize) {
         while self.open.len() > level {
             let Some(open) = self.open.pop() else { return };
@@ -205,7 +207,8 @@ fn without_line_end(message: &[u8], end: usize) -> usize {
     }
 }
 
-/// Reads a part's own fields. Also returns the boundary of a multipart; empty for other parts.
+/// Reads a part's own header fields. Also returns the part's boundary, which is empty unless the part is a
+/// multipart.
 fn read_part<'a>(
     section: &'a [u8],
     start: usize,
@@ -248,7 +251,7 @@ fn empty_part<'a>(header: Range<u64>) -> Part<'a> {
     }
 }
 
-/// Stores a Content field. If a field is repeated, the first one is used.
+/// Stores a `Content-*` field. If a field is repeated, the first one is used.
 fn take_content_field<'a>(
     part: &mut Part<'a>,
     content_type: &mut Option<&'a [u8]>,

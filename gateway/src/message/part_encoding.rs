@@ -20,8 +20,8 @@ struct EncodedBody {
 /// Encodes the bodies for which `must_encode` returns true, and appends each header section with
 /// `write_section`. The decoded content of every part stays the same.
 ///
-/// Parts of `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1);
-/// neither are bodies with an unknown encoding.
+/// Parts of `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1).
+/// Bodies with an unknown encoding are not changed either.
 pub(super) fn rewrite(
     message: &[u8],
     must_encode: impl Fn(&[u8]) -> bool,
@@ -98,7 +98,7 @@ fn base64(content: &[u8]) -> Vec<u8> {
     lines.collect::<Vec<_>>().join("\r\n").into_bytes()
 }
 
-/// Encodes as quoted-printable (RFC 2045 §6.7). Each CRLF stays a line end; CR and LF alone are escaped.
+/// Encodes as quoted-printable (RFC 2045 §6.7). Each CRLF stays a line end; a bare CR or LF is escaped.
 fn quoted_printable(content: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(content.len() + content.len() / 8);
     let (mut rest, mut column) = (content, 0);
@@ -153,7 +153,7 @@ fn with_encoding(section: &[u8], encoding: &str, is_message: bool) -> Vec<u8> {
 pub(super) mod tests {
     use super::*;
 
-    /// Returns the decoded body of each part without parts of its own.
+    /// Returns the decoded body of each leaf part.
     pub(in crate::message) fn contents(message: &[u8]) -> Vec<Vec<u8>> {
         let (structure, _) = parse::parse(message);
         let leaves = structure.parts().iter().filter(|part| matches!(part.kind, Kind::Text | Kind::Leaf));

@@ -8,9 +8,9 @@ use super::transfer_encoding::decode_part;
 use super::{charset, html_entity};
 use crate::limits;
 
-/// Returns at most [`limits::PREVIEW_CHARACTERS`] characters of the first plain text part that is not blank,
-/// else of the first such HTML part; empty if there is neither. Ignores attachments, and quoted lines of
-/// plain text.
+/// Returns at most [`limits::PREVIEW_CHARACTERS`] characters of the first plain text part that is not blank.
+/// If there is no such part, uses the first HTML part that is not blank, or else returns an empty string.
+/// Ignores attachments, and quoted lines in plain text.
 pub(super) fn from_message(structure: &Structure<'_>, message: &[u8]) -> String {
     let is_shown = |part: &&Part<'_>| part.kind == Kind::Text && !part.is_attachment();
     let is_html = |part: &&Part<'_>| part.is_type("text", "html");
@@ -86,7 +86,7 @@ impl Words {
         self.after_space = true;
     }
 
-    /// Returns `false` once the limit is reached.
+    /// Appends text. Returns `false` once the limit is reached.
     fn push_all(&mut self, text: &str) -> bool {
         text.chars().all(|character| self.push(character))
     }
@@ -142,7 +142,8 @@ fn entity<'h>(rest: &'h str, words: &mut Words) -> &'h str {
     }
 }
 
-/// Skips the tag or comment at the start of `rest`, with the content of an element that is not displayed.
+/// Skips the tag or comment at the start of `rest`. If the tag opens an element that is not displayed, skips
+/// the element's content too.
 fn after_tag<'h>(rest: &'h str, words: &mut Words) -> &'h str {
     if rest.starts_with("<!--") {
         return rest.find("-->").map_or("", |end| &rest[end + 3..]);
@@ -167,7 +168,8 @@ fn after_tag<'h>(rest: &'h str, words: &mut Words) -> &'h str {
     after
 }
 
-/// Returns the text from the element's closing tag on; empty if it is not closed.
+/// Returns the text that starts at the element's closing tag, or an empty string if the element is not
+/// closed.
 fn find_close<'h>(html: &'h str, name: &str) -> &'h str {
     let mut from = 0;
     while let Some(at) = html[from..].find("</") {

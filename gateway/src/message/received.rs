@@ -11,8 +11,8 @@ use super::{date, header};
 /// Content of a Received field.
 #[derive(Debug, Clone)]
 pub struct Received<'a> {
-    /// The client; `None` omits the `from` clause. Submitted mail has none, because the user's IP address is
-    /// private.
+    /// The client; `None` omits the `from` clause. The clause is omitted for submitted mail, because the
+    /// user's IP address is private.
     pub from: Option<ReceivedFrom<'a>>,
     /// This server's name.
     pub by: &'a str,
@@ -32,11 +32,11 @@ pub struct Received<'a> {
 /// The client of a connection.
 #[derive(Debug, Clone, Copy)]
 pub struct ReceivedFrom<'a> {
-    /// Its name in EHLO, HELO or LHLO.
+    /// The name that the client gave in EHLO, HELO or LHLO.
     pub helo_name: &'a str,
-    /// Its host name in DNS, if forward and reverse lookup agree.
+    /// The client's host name in DNS, if forward and reverse lookup agree.
     pub name: Option<&'a str>,
-    /// Its IP address.
+    /// The client's IP address.
     pub address: IpAddr,
 }
 
@@ -112,7 +112,8 @@ pub fn received_count(section: &[u8]) -> usize {
     header::fields(section).filter(|field| field.is("Received")).count()
 }
 
-/// Returns whether a Delivered-To field contains this recipient: the message was delivered to it before.
+/// Returns whether a Delivered-To field contains this recipient, which means that the message was delivered
+/// to it before.
 pub fn was_delivered_to(section: &[u8], recipient: &Address) -> bool {
     let key = recipient.lookup_key();
     let same = |field: header::Field<'_>| {

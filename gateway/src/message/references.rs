@@ -1,4 +1,5 @@
-//! Message identifiers, by which replies are linked to what they answer (RFC 5322 §3.6.4, RFC 5256 THREAD).
+//! Message identifiers, by which replies are linked to the messages that they answer (RFC 5322 §3.6.4,
+//! RFC 5256 THREAD).
 
 use std::borrow::Cow;
 
@@ -35,7 +36,7 @@ fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
             b'\\' => escaped = true,
             b'"' => quoted = !quoted,
             b'>' if !quoted => return (id, at + 1),
-            // A bracket in the wrong place starts a new identifier.
+            // An unquoted `<` inside an identifier starts a new identifier.
             b'<' if !quoted => return (Vec::new(), at),
             _ => id.push(*octet),
         }
@@ -64,7 +65,7 @@ pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
 /// Stored field that contains the preview, a NUL, and the references. Releases without PREVIEW never read it.
 pub(super) struct PreviewField<'a> {
     pub(super) preview: Cow<'a, str>,
-    /// `None` if an older release stored the summary.
+    /// The references; `None` if an older release stored the summary.
     pub(super) references: Option<Cow<'a, str>>,
 }
 
@@ -79,7 +80,8 @@ impl<'a> PreviewField<'a> {
         }
     }
 
-    /// Returns the stored text. A preview contains no control characters, so NUL can separate the two.
+    /// Returns the stored text. A preview contains no control characters, so NUL can separate the preview
+    /// from the references.
     pub(super) fn write(&self) -> String {
         match &self.references {
             Some(references) => format!("{}\0{references}", self.preview),

@@ -25,8 +25,9 @@ pub enum Section {
 }
 
 impl Section {
-    /// Returns the octet range of the section in the message as a client sees it: with `prefix_octets` of
-    /// header lines in front of the parsed message. `None` if the message has no such section.
+    /// Returns the octet range of the section in the message as a client sees it. The client's message has
+    /// `prefix_octets` of header lines in front of the parsed message. Returns `None` if the message has no
+    /// such section.
     pub fn range(&self, structure: &Structure<'_>, prefix_octets: u64) -> Option<Range<u64>> {
         let root = structure.root();
         let shifted = |range: &Range<u64>| range.start + prefix_octets..range.end + prefix_octets;
@@ -64,7 +65,8 @@ impl<'a> Structure<'a> {
         })
     }
 
-    /// A message that is not a multipart has one part, number 1: its own body.
+    /// Returns the index of part `number` of the message at index `message`. A message that is not a
+    /// multipart has only part 1, which is its own body.
     fn inside_message(&self, message: usize, number: u32) -> Option<usize> {
         match self.parts()[message].kind {
             Kind::Multipart => self.nth_child(message, number),

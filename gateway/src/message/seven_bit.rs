@@ -12,7 +12,8 @@ use super::{address, encoded_word, line_length, parameter, part_encoding};
 /// Maximum length of a header line with encoded words, in octets (RFC 2047 §2). Lines without encoded words
 /// are folded at the same length.
 const LINE_OCTETS: usize = 76;
-/// Octets of text in one encoded word: it then has 64 octets, and fits on the line after `Subject:`.
+/// Maximum octets of text in one encoded word. The encoded word is then 64 octets long, and fits on the line
+/// after `Subject:`.
 const WORD_TEXT_OCTETS: usize = 39;
 
 const ADDRESS_FIELDS: [&str; 11] = [
@@ -99,8 +100,8 @@ fn decoded(value: &[u8]) -> String {
     encoded_word::decode(value).chars().map(|one| if one.is_control() { ' ' } else { one }).collect()
 }
 
-/// Encodes the non-ASCII words of a text. Consecutive ones are encoded together, since decoders drop the
-/// space between two encoded words (RFC 2047 §6.2).
+/// Encodes the non-ASCII words of a text. Consecutive non-ASCII words are encoded together, since decoders
+/// drop the space between two encoded words (RFC 2047 §6.2).
 fn text(text: &str) -> Vec<String> {
     let (mut tokens, mut run) = (Vec::new(), String::new());
     for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -128,7 +129,7 @@ fn encoded_words(mut text: &str) -> Vec<String> {
     words
 }
 
-/// Returns a display name: as it is, quoted, or encoded.
+/// Returns a display name in US-ASCII. The name is quoted or encoded if necessary.
 pub(super) fn phrase(name: &[u8]) -> Vec<String> {
     let name = decoded(name);
     match name.is_ascii() && !name.contains("=?") {

@@ -12,7 +12,7 @@ use super::parameter::{self, Parameter};
 /// The parts of a message. The first is the message itself; each part is followed by its descendants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Structure<'a> {
-    // Never empty. The `descendants` of each part are within the list.
+    // The list is never empty. No part's `descendants` count reaches beyond the end of the list.
     pub(super) parts: Vec<Part<'a>>,
 }
 
@@ -22,9 +22,9 @@ pub struct Structure<'a> {
 pub struct Part<'a> {
     /// What the part contains.
     pub kind: Kind<'a>,
-    /// `text` of `text/plain`, as written.
+    /// The top-level type as written, such as `text` in `text/plain`.
     pub media_type: HeaderText<'a>,
-    /// `plain` of `text/plain`, as written.
+    /// The subtype as written, such as `plain` in `text/plain`.
     pub media_subtype: HeaderText<'a>,
     /// Parameters of Content-Type.
     pub parameters: Vec<Parameter<'a>>,
@@ -42,9 +42,9 @@ pub struct Part<'a> {
     pub language: Vec<HeaderText<'a>>,
     /// Content-Location.
     pub location: Option<HeaderText<'a>>,
-    /// The part's own header with its empty line: octet range in the message.
+    /// Octet range of the part's own header in the message, including the empty line.
     pub header: Range<u64>,
-    /// The part's body, still encoded: octet range in the message.
+    /// Octet range of the part's encoded body in the message.
     pub body: Range<u64>,
     /// Number of line ends in `body`.
     pub lines: u64,
@@ -84,8 +84,8 @@ pub enum Encoding<'a> {
 }
 
 impl<'a> Encoding<'a> {
-    /// Parses the field's value; an empty one means the default. Ignores hyphens, as some programs write
-    /// `7-bit` or `base-64`.
+    /// Parses the field's value. An empty value means the default. Ignores hyphens, because some programs
+    /// write `7-bit` or `base-64`.
     pub fn from_value(value: HeaderText<'a>) -> Self {
         let token =
             value.split(|octet| matches!(octet, b' ' | b'\t' | b';' | b'(')).next().unwrap_or_default();
@@ -114,7 +114,7 @@ impl<'a> Encoding<'a> {
         }
     }
 
-    /// Returns whether decoding changes nothing.
+    /// Returns whether this is an identity encoding, which needs no decoding.
     pub fn is_identity(&self) -> bool {
         matches!(self, Self::SevenBit | Self::EightBit | Self::Binary)
     }

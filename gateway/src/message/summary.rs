@@ -5,8 +5,8 @@ use super::imap_envelope::ImapEnvelope;
 use super::structure::Structure;
 use super::{parse, preview, references};
 
-/// Summary of a message. Offsets are relative to the message as it was parsed: add the length of the local
-/// header, which precedes it in each recipient's copy.
+/// Summary of a message. Offsets are relative to the message as it was parsed. For an offset in a recipient's
+/// copy, add the length of the local header that precedes the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary<'a> {
     /// ENVELOPE.

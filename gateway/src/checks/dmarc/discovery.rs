@@ -3,13 +3,14 @@
 use super::record::{Policy, Record, is_dmarc};
 use crate::dns::{LookupError, Resolver};
 
-/// Maximum number of labels in the names that the tree walk queries after the full name (RFC 9989 §4.10).
+/// Maximum number of labels in a parent name that the tree walk queries (RFC 9989 §4.10). The full name is
+/// always queried first, whatever its length.
 const LABELS: usize = 7;
 
 /// The policy that applies to a domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct AppliedPolicy {
-    /// The domain that has the record.
+    /// The domain that publishes the record.
     pub(super) domain: String,
     pub(super) record: Record,
     pub(super) policy: Policy,
@@ -36,12 +37,12 @@ pub(super) async fn policy(resolver: &Resolver, domain: &str) -> Result<Option<A
     Ok(Some(AppliedPolicy { domain: name.clone(), record: *record, policy }))
 }
 
-/// Returns the organizational domain: the one that is registered below a public suffix.
+/// Returns the organizational domain, which is the domain registered directly below a public suffix.
 pub(super) async fn organization(resolver: &Resolver, domain: &str) -> Result<String, LookupError> {
     Ok(select_organization(domain, &walk(resolver, domain).await?).to_owned())
 }
 
-/// Returns the records at the domain and above it, from the longest name to the shortest.
+/// Returns the records at the domain and at its parent domains, from the longest name to the shortest.
 async fn walk(resolver: &Resolver, domain: &str) -> Result<Walk, LookupError> {
     let mut found = Walk::new();
     for name in targets(domain) {
@@ -88,7 +89,7 @@ fn select_organization<'a>(domain: &'a str, walk: &'a Walk) -> &'a str {
     walk.last().map_or(domain, |(name, _)| name)
 }
 
-/// Returns whether a domain has an address or mail hosts (RFC 9989 §3.2.13).
+/// Returns whether a domain has an address record or an MX record (RFC 9989 §3.2.13).
 async fn exists(resolver: &Resolver, domain: &str) -> Result<bool, LookupError> {
     let (v4, v6, mx) = tokio::join!(
         resolver.host_addresses(domain, false),

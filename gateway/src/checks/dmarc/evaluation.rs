@@ -1,4 +1,4 @@
-//! Compares the domain in From with those that SPF and DKIM confirm (RFC 9989 §5.3).
+//! Compares the domain in From with the domains that SPF and DKIM confirm (RFC 9989 §5.3).
 
 use sterna_storage::types::DomainName;
 
@@ -28,13 +28,14 @@ pub struct DmarcOutcome {
     pub result: DmarcResult,
     /// The domain in From; empty if there is none.
     pub domain: String,
-    /// What the domain's owner wants done if the result is [`DmarcResult::Fail`]; `None` without a policy.
+    /// The action that the domain's owner requests if the result is [`DmarcResult::Fail`]; `None` if there is
+    /// no policy.
     pub policy: Option<Policy>,
     /// Whether SPF or DKIM confirms the domain. This is evaluated even if the domain has no policy.
     pub is_aligned: bool,
-    /// Whether it is SPF that confirms the domain. DKIM may do so too.
+    /// Whether SPF confirms the domain, regardless of the DKIM result.
     pub is_aligned_by_spf: bool,
-    /// The policy record, if its owner wants reports.
+    /// The policy record, if it requests reports.
     pub reported: Option<ReportedPolicy>,
 }
 
@@ -62,13 +63,13 @@ impl ReportedPolicy {
 pub struct Identifier {
     /// The domain, in lower case.
     pub domain: String,
-    /// Whether it comes from SPF.
+    /// Whether the domain comes from SPF rather than from DKIM.
     pub is_spf: bool,
     /// Whether the check passed; `None` if it failed temporarily.
     pub is_confirmed: Option<bool>,
 }
 
-/// Evaluates the policy of the author's domain. The caller limits the time.
+/// Evaluates the policy of the author's domain. The caller must apply a timeout.
 pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[Identifier]) -> DmarcOutcome {
     let domain = author.as_str();
     let outcome = DmarcOutcome { domain: domain.to_owned(), ..DmarcOutcome::default() };
@@ -100,7 +101,8 @@ pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[I
     DmarcOutcome { result, policy, ..outcome }
 }
 
-/// Returns whether the domains are equal or, unless the policy forbids it, belong to the same organization.
+/// Returns whether the identifier is aligned with the author's domain. Strict alignment requires equal
+/// domains; relaxed alignment requires the same organizational domain.
 async fn is_aligned(
     resolver: &Resolver,
     author: &str,

@@ -1,5 +1,5 @@
-//! DMARC (RFC 9989): whether SPF or DKIM confirms the domain in From, and what its owner wants done
-//! otherwise.
+//! DMARC (RFC 9989): checks whether SPF or DKIM confirms the domain in From, and finds the domain's policy
+//! for mail that fails this check.
 
 mod discovery;
 mod evaluation;

@@ -2,19 +2,19 @@
 
 use crate::checks::tag_list::TagList;
 
-/// What a domain's owner wants done with mail that fails (RFC 9989 §4.7).
+/// The action that a domain's owner requests for mail that fails DMARC (RFC 9989 §4.7).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Policy {
-    /// Nothing.
+    /// Take no action.
     None,
-    /// Treat it as suspicious.
+    /// Treat the message as suspicious.
     Quarantine,
-    /// Refuse it.
+    /// Refuse the message.
     Reject,
 }
 
 impl Policy {
-    /// Returns the name in records and in `Authentication-Results`.
+    /// Returns the policy's name as it appears in DMARC records and in `Authentication-Results`.
     pub fn name(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -40,17 +40,17 @@ impl Policy {
 /// A policy record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Record {
-    /// `p`: for the domain itself.
+    /// `p`: the policy for the domain itself.
     pub(super) policy: Policy,
-    /// `sp`: for existing subdomains.
+    /// `sp`: the policy for existing subdomains.
     pub(super) of_subdomains: Policy,
-    /// `np`: for subdomains that do not exist.
+    /// `np`: the policy for subdomains that do not exist.
     pub(super) of_missing_subdomains: Policy,
     /// `adkim=s`.
     pub(super) is_dkim_strict: bool,
     /// `aspf=s`.
     pub(super) is_spf_strict: bool,
-    /// `rua`: whether its owner wants reports.
+    /// `rua`: whether the record requests reports.
     pub(super) wants_reports: bool,
     /// `psd`: whether the domain is a public suffix, under which others register domains; `None` if unstated.
     pub(super) is_public_suffix: Option<bool>,

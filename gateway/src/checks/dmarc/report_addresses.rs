@@ -1,4 +1,4 @@
-//! Where a domain wants its DMARC reports (RFC 9990 §4).
+//! Finds the addresses to which a domain's DMARC reports are sent (RFC 9990 §4).
 
 use mail_auth::common::parse::TxtRecordParser;
 use mail_auth::dmarc::Dmarc;
@@ -18,9 +18,9 @@ pub struct ReportTarget {
     pub addresses: Vec<(SmtpAddress, usize)>,
 }
 
-/// Looks up the addresses for reports about `domain`, which must have a record itself. Omits addresses in
-/// other organizations that have not agreed to receive the reports, because anyone can put any address into a
-/// record.
+/// Looks up the addresses for reports about `domain`, which must publish its own DMARC record. Omits
+/// addresses in other organizations that have not agreed to receive the reports, because anyone can put any
+/// address into a record.
 pub async fn report_target(resolver: &Resolver, domain: &str) -> Result<Option<ReportTarget>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));

@@ -1,4 +1,4 @@
-//! DMARC with a name server.
+//! Tests of DMARC against a test name server.
 
 use super::evaluation::{DmarcResult, Identifier, evaluate};
 use super::record::Policy;

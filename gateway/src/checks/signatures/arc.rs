@@ -1,5 +1,5 @@
 //! Verifies ARC chains (RFC 8617 §5.2). A chain records the authentication results of earlier servers, and
-//! proves that none of them was altered.
+//! proves that none of these results was altered.
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -41,12 +41,12 @@ pub struct ArcChain {
     pub result: ArcResult,
     /// The domain that sealed last; empty without a chain.
     pub sealer: String,
-    /// The results that the last sealer recorded: its ARC-Authentication-Results value after the instance
-    /// tag.
+    /// The results that the last sealer recorded, which are the text after the instance tag in its
+    /// ARC-Authentication-Results field.
     pub sealed_results: String,
 }
 
-/// The three fields of one server.
+/// An ARC set: the three fields that one server has added.
 #[derive(Clone)]
 struct Set {
     results: Vec<u8>,
@@ -62,8 +62,8 @@ struct Seal {
     selector: String,
 }
 
-/// Verifies the chain of a message. `now` decides whether its last signature has expired. The result is
-/// `temperror` if a key lookup has not finished by the deadline.
+/// Verifies the chain of a message. The expiry time of the last signature is compared with `now`. The result
+/// is `temperror` if a key lookup has not finished by the deadline.
 pub async fn verify(resolver: &Resolver, message: &Bytes, now: Timestamp, deadline: Instant) -> ArcChain {
     if !has_chain(message) {
         return ArcChain::default();
@@ -103,7 +103,7 @@ fn has_chain(message: &[u8]) -> bool {
 
 type FetchedKey = Result<PublicKey, SignatureResult>;
 
-/// Verifies the last signature of the message, then all seals.
+/// Verifies the last ARC-Message-Signature, then all seals.
 fn verify_sets(
     message: &[u8],
     sets: &[Set],
@@ -134,7 +134,7 @@ fn verify_sets(
     Ok(())
 }
 
-/// Reads the chain and checks its structure. Empty without ARC fields.
+/// Reads the chain and checks its structure. The result is empty if the message has no ARC fields.
 fn sets(message: &SignedMessage<'_>, now: Timestamp) -> Result<Vec<Set>, &'static str> {
     let [results, signatures, seals] = FIELDS.map(|name| message.fields(name));
     if results.len() != signatures.len() || results.len() != seals.len() {
@@ -165,7 +165,7 @@ fn seal(field: &[u8], expected_validity: &str) -> Result<Seal, &'static str> {
     let malformed = "malformed seal";
     let tags = TagList::parse(field).ok_or(malformed)?;
     let required = |name: &str| tags.compact(name).filter(|value| !value.is_empty()).ok_or(malformed);
-    // RFC 8617 §4.1.3: a seal has no `h`.
+    // RFC 8617 §4.1.3: a seal must not have an `h` tag.
     if tags.get("h").is_some() {
         return Err(malformed);
     }
@@ -204,7 +204,7 @@ fn instance(value: &[u8]) -> Option<usize> {
     value?.trim().parse().ok()
 }
 
-/// Returns the results without the instance, unfolded.
+/// Returns the unfolded value of an ARC-Authentication-Results field, without its instance tag.
 fn sealed_results(value: &[u8]) -> String {
     let text = String::from_utf8_lossy(value);
     let results = text.split_once(';').map_or("", |(_, results)| results);

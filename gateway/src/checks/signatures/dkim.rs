@@ -23,8 +23,8 @@ pub struct DkimSignature {
     pub selector: String,
 }
 
-/// Verifies the topmost signatures, at most [`limits::SIGNATURES`]. `now` decides which have expired. A
-/// signature gets the result `temperror` if its key lookup has not finished by the deadline.
+/// Verifies the topmost signatures, at most [`limits::SIGNATURES`]. Their expiry times are compared with
+/// `now`. A signature gets the result `temperror` if its key lookup has not finished by the deadline.
 pub async fn verify(
     resolver: &Resolver,
     message: &Bytes,
@@ -83,8 +83,8 @@ fn parse(field: &[u8], now: Timestamp) -> Result<Signature, SignatureResult> {
     }
 }
 
-/// Checks the identity on whose behalf the domain signs (`i`): it is the domain or, unless the key forbids
-/// it, a subdomain (RFC 6376 §3.5).
+/// Checks the signer's identity (the `i` tag). Its domain must be the signing domain or, unless the key
+/// forbids subdomains, a subdomain of the signing domain (RFC 6376 §3.5).
 fn check_identity(signature: &Signature, key: PublicKey) -> Result<PublicKey, SignatureResult> {
     let Some(identity) = signature.tags.compact("i") else { return Ok(key) };
     let domain = identity.rsplit_once('@').map_or("", |(_, domain)| domain).to_ascii_lowercase();

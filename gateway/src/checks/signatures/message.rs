@@ -1,4 +1,4 @@
-//! A message as signatures see it: fields from the bottom up, and hashes of the body.
+//! A message, prepared for signature verification: an index of its header fields, and the hashes of its body.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use super::public_key::PublicKey;
 use super::signature::{Signature, SignatureResult};
 use crate::message::header;
 
-/// Name and value of a header field, exactly as in the message; the value with its line ending.
+/// Name and value of a header field, exactly as in the message. The value includes its line ending.
 pub(super) type RawField<'a> = (&'a [u8], &'a [u8]);
 
 /// A message with an index of its fields.
@@ -43,7 +43,7 @@ impl<'a> SignedMessage<'a> {
         self.fields.get(name.as_bytes()).map_or(&[], Vec::as_slice)
     }
 
-    /// Verifies a signature that is in the field `own`.
+    /// Verifies a signature. `own` is the header field that contains the signature.
     pub(super) fn verify(
         &mut self,
         signature: &Signature,
@@ -55,7 +55,7 @@ impl<'a> SignedMessage<'a> {
             return SignatureResult::Fail("body shorter than l=");
         }
         if signature.body_octets.is_some_and(|signed| signed < hash.octets) {
-            // Anybody can append text to such a message.
+            // The end of the body is not signed, so anyone could have appended text.
             return SignatureResult::Policy("l= leaves out part of the body");
         }
         if hash.digest.as_ref() != signature.body_hash {
@@ -80,7 +80,7 @@ impl<'a> SignedMessage<'a> {
         for name in names {
             let fields = self.fields(name);
             let count: &mut usize = used.entry(name.as_str()).or_default();
-            // If no field with this name is left, the name signs the absence of a further field.
+            // If no field with this name is left, the signature asserts that there is no further such field.
             if let Some(position) = fields.len().checked_sub(*count + 1) {
                 signed.push(fields[position]);
                 *count += 1;
@@ -94,8 +94,8 @@ impl<'a> SignedMessage<'a> {
         *self.hashes[slot].get_or_insert_with(|| {
             let mut body = self.body;
             if form == Canonicalization::Relaxed {
-                // The library removes empty lines at the end, but not those with white space (RFC 6376
-                // §3.4.4).
+                // The library removes empty lines at the end of the body, but not lines that contain only
+                // white space. RFC 6376 §3.4.4 requires both to be removed.
                 let is_space = |octet: &u8| matches!(octet, b' ' | b'\t' | b'\r' | b'\n');
                 let end = body.iter().rposition(|octet| !is_space(octet)).map_or(0, |last| last + 1);
                 body = &body[..end];

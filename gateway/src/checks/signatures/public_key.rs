@@ -1,4 +1,4 @@
-//! Public keys of signatures in DNS (RFC 6376 §3.6.1).
+//! Fetches from DNS the public keys that verify signatures (RFC 6376 §3.6.1).
 
 use mail_auth::common::crypto::Algorithm;
 use mail_auth::common::parse::TxtRecordParser;
@@ -10,10 +10,10 @@ use crate::checks::tag_list::TagList;
 use crate::dns::Resolver;
 use crate::limits;
 
-/// A key that may verify mail.
+/// A public key that is acceptable for verifying mail signatures.
 pub(super) struct PublicKey {
     pub(super) key: DomainKey,
-    /// Whether the signer's identity must have exactly the domain of the signature (`t=s`).
+    /// Whether the domain of the signer's identity must equal the signing domain (`t=s`).
     pub(super) is_strict: bool,
 }
 

@@ -34,7 +34,7 @@ pub enum SignatureResult {
 }
 
 impl SignatureResult {
-    /// Returns the name in `Authentication-Results`, and the reason unless it is `pass`.
+    /// Returns the result's name for `Authentication-Results`, and its reason. `pass` has no reason.
     pub fn name(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::Pass => ("pass", None),
@@ -51,23 +51,23 @@ impl SignatureResult {
 pub(super) struct Signature {
     /// All tags.
     pub(super) tags: TagList,
-    /// `a`.
+    /// The signing algorithm (`a`).
     pub(super) algorithm: Algorithm,
-    /// `b`.
+    /// The decoded signature (`b`).
     pub(super) value: Vec<u8>,
-    /// `bh`.
+    /// The decoded body hash (`bh`).
     pub(super) body_hash: Vec<u8>,
-    /// `c`, for the header.
+    /// The canonicalization of the header (`c`).
     pub(super) header_form: Canonicalization,
-    /// `c`, for the body.
+    /// The canonicalization of the body (`c`).
     pub(super) body_form: Canonicalization,
-    /// `d`, in lower case.
+    /// The signing domain (`d`), in lower case.
     pub(super) domain: String,
-    /// `s`.
+    /// The selector (`s`).
     pub(super) selector: String,
-    /// `h`, in lower case.
+    /// The names of the signed fields (`h`), in lower case.
     pub(super) signed_fields: Vec<String>,
-    /// `l`.
+    /// The length of the signed part of the body (`l`).
     pub(super) body_octets: Option<u64>,
 }
 
@@ -115,7 +115,8 @@ pub(super) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     BASE64.decode(text).ok()
 }
 
-/// Returns an acceptable algorithm; RFC 8301 §3.1 forbids SHA-1.
+/// Parses the name of an algorithm, and fails if the algorithm is not acceptable. RFC 8301 §3.1 forbids
+/// SHA-1.
 pub(super) fn algorithm(name: &str) -> Result<Algorithm, SignatureResult> {
     match name.to_ascii_lowercase().as_str() {
         "rsa-sha256" => Ok(Algorithm::RsaSha256),

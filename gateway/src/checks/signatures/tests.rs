@@ -1,5 +1,5 @@
-//! Signatures of other programs: the example of RFC 8463, and messages signed by dkimpy
-//! (`gateway/tests/data/signatures/make.py`).
+//! Tests with signatures that other programs have made: the example of RFC 8463, and messages signed by
+//! dkimpy (`gateway/tests/data/signatures/make.py`).
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -101,7 +101,7 @@ async fn unacceptable_signatures_are_refused() {
         ("s=dkim; t", "s=broken; t", TempError("key not available")),
     ] {
         assert!(signed.contains(from), "{from}");
-        // Only the signature is changed, and From is signed a second time.
+        // Only the signature field is changed. Its `h` tag lists From twice, so the second entry is removed.
         let changed = signed.replacen(from, to, 1).replace("message-id : from;", "message-id;");
         let resolver = match expected {
             TempError(_) => {

@@ -18,11 +18,11 @@ pub enum SpfResult {
     None,
     /// The domain states nothing about the client.
     Neutral,
-    /// The client may use the name.
+    /// The client is authorized to send mail for the domain.
     Pass,
-    /// The client may not use the name.
+    /// The client is not authorized to send mail for the domain.
     Fail,
-    /// The client probably may not use the name.
+    /// The client is probably not authorized to send mail for the domain.
     SoftFail,
     /// A DNS lookup failed.
     TempError,
@@ -31,7 +31,7 @@ pub enum SpfResult {
 }
 
 impl SpfResult {
-    /// Returns the name in `Authentication-Results` (RFC 8601 §2.7.2).
+    /// Returns the result's name for `Authentication-Results` (RFC 8601 §2.7.2).
     pub fn name(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -45,7 +45,7 @@ impl SpfResult {
     }
 }
 
-/// What to check.
+/// The arguments of an SPF evaluation.
 #[derive(Debug, Clone, Copy)]
 pub struct SpfRequest<'a> {
     /// The client's address.
@@ -58,7 +58,7 @@ pub struct SpfRequest<'a> {
     pub local_part: &'a str,
 }
 
-/// Returns whether the domain permits the client. The caller limits the time.
+/// Returns whether the domain permits the client. The caller must apply a timeout.
 pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResult {
     let domain = request.domain.strip_suffix('.').unwrap_or(request.domain);
     let is_name = domain.contains('.')
@@ -83,7 +83,7 @@ pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResu
     }
 }
 
-/// Returns whether a domain has an SPF record; `false` if that cannot be found out.
+/// Returns whether a domain has an SPF record; `false` if the lookup fails.
 pub async fn has_record(resolver: &Resolver, domain: &str) -> bool {
     resolver.txt(domain).await.is_ok_and(|records| records.iter().any(|text| is_spf(text)))
 }
@@ -105,7 +105,7 @@ pub(in crate::checks) fn parse_any(text: &[u8]) {
     }
 }
 
-/// An error that ends the whole evaluation, also from within included records.
+/// An error that ends the whole evaluation, even if it occurs in an included record.
 enum Abort {
     Temporary,
     Permanent,
@@ -123,7 +123,7 @@ struct Evaluation<'a> {
     sender: String,
     /// Number of terms so far that caused DNS lookups, counted across all records.
     terms: usize,
-    /// Lookups without an answer so far.
+    /// Number of lookups so far that found no records.
     void_lookups: usize,
 }
 
@@ -191,7 +191,7 @@ impl Evaluation<'_> {
             Mechanism::Exists(target) => {
                 self.count_term()?;
                 let target = self.expand(target, domain).await;
-                // Always an A record, also for clients with IPv6 (RFC 7208 §5.7).
+                // `exists` always looks up an A record, even if the client uses IPv6 (RFC 7208 §5.7).
                 let found = self.resolver.host_addresses(&target, false).await?;
                 self.count_if_void(&found)?;
                 Ok(!found.is_empty())

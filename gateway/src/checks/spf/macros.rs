@@ -16,24 +16,25 @@ enum Part {
     Macro { letter: u8, is_escaped: bool, labels: Option<usize>, is_reversed: bool, delimiters: String },
 }
 
-/// What the macro letters stand for.
+/// The values of the macro letters.
 #[derive(Debug)]
 pub(super) struct Values<'a> {
     /// `s`: the sender's address, always with a local part.
     pub(super) sender: &'a str,
     /// `d`: the domain whose record is evaluated.
     pub(super) domain: &'a str,
-    /// `i` and `v`.
+    /// `i` and `v`: the client's address, and its IP version.
     pub(super) client: IpAddr,
-    /// `h`.
+    /// `h`: the name that the client gave in HELO or EHLO.
     pub(super) helo_name: &'a str,
-    /// `p`: the validated name of the client; it is looked up only if [`MacroString::needs_client_name`].
+    /// `p`: the validated name of the client. It is looked up only if [`MacroString::needs_client_name`]
+    /// returns true.
     pub(super) client_name: &'a str,
 }
 
 impl MacroString {
-    /// Parses text in which macros may occur. `None` on a syntax error. The letters `c`, `r` and `t` are
-    /// allowed in explanations only, which are never fetched.
+    /// Parses text that may contain macros. Returns `None` on a syntax error. The letters `c`, `r` and `t`
+    /// are errors, because they are allowed only in explanations, and this server never fetches explanations.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (mut parts, mut rest) = (Vec::new(), text);
         while let Some(percent) = rest.find('%') {
@@ -72,12 +73,12 @@ impl MacroString {
         }
     }
 
-    /// Returns whether it contains the macro `p`.
+    /// Returns whether the string contains the macro `p`.
     pub(super) fn needs_client_name(&self) -> bool {
         self.0.iter().any(|part| matches!(part, Part::Macro { letter: b'p', .. }))
     }
 
-    /// Expands it to a domain name. Removes labels on the left if it is too long.
+    /// Expands the macros to form a domain name. If the name is too long, labels are removed from the left.
     pub(super) fn expand_name(&self, values: &Values<'_>) -> String {
         let expanded = self.expand(values);
         let mut name = expanded.strip_suffix('.').unwrap_or(&expanded);
@@ -170,7 +171,7 @@ fn dotted(address: IpAddr) -> String {
     }
 }
 
-/// Escapes all octets but the unreserved ones of RFC 3986 §2.3.
+/// Percent-encodes all octets except the unreserved characters of RFC 3986 §2.3.
 fn escape(text: &str) -> String {
     let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"-._~".contains(&octet);
     text.bytes()

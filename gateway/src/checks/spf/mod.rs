@@ -1,4 +1,4 @@
-//! SPF (RFC 7208): whether a domain permits a client to use its name in MAIL or HELO.
+//! SPF (RFC 7208): checks whether a client is authorized to use a domain in MAIL or HELO.
 //!
 //! The `mail-auth` crate is not used here, because its parser discards details that are needed to distinguish
 //! errors, and because it does its own lookups.

@@ -15,7 +15,7 @@ pub(super) struct Record {
     pub(super) redirect: Option<MacroString>,
 }
 
-/// A mechanism and the result if it matches.
+/// A mechanism, and the result of the evaluation if that mechanism matches.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Directive {
     pub(super) qualifier: Qualifier,

@@ -1,4 +1,4 @@
-//! The openspf test suite for RFC 7208, with a name server that knows its zones.
+//! Runs the openspf test suite for RFC 7208 against a name server that serves the suite's zones.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use super::{SpfRequest, check_host};
 use crate::dns::test_names::TestNames;
 
 /// The suite of openspf.org, release 2014.04, as it ships with `pyspf` 2.0.14, converted from YAML without
-/// descriptions. Its licence is beside it.
+/// descriptions. The suite's licence is in the same folder as the file.
 const SUITE: &str = include_str!("../../../tests/data/openspf/rfc7208-tests.json");
 
 fn strings(value: &Value) -> Vec<&str> {

@@ -55,7 +55,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Sends a stage to the milter, and returns its response. `facts` are macros of the protocol.
+    /// Sends a stage to the milter, and returns the milter's response. `facts` are sent as milter macros.
     pub(super) async fn tell(
         &mut self,
         stage: Stage,
@@ -74,14 +74,14 @@ impl Connection {
         self.response().await
     }
 
-    /// Sends `SMFIC_ABORT`: the message has ended without a decision.
+    /// Sends `SMFIC_ABORT`, which notifies the milter that the message has ended without a decision.
     pub(super) async fn abort(&mut self) -> io::Result<()> {
         let mut output = BytesMut::new();
         packet::write_abort(&mut output);
         self.write(&output).await
     }
 
-    /// Returns the next response. Reports of progress restart the timeout.
+    /// Returns the next response. Each progress packet from the milter restarts the timeout.
     pub(super) async fn response(&mut self) -> io::Result<Response> {
         loop {
             match packet::response(self.read().await?)? {
@@ -91,8 +91,8 @@ impl Connection {
         }
     }
 
-    /// Sends header and body, but not the end of the message, which requests the decision. Returns
-    /// `Continue`, or the response with which the milter ended the transfer early.
+    /// Sends the header and the body. It does not send the end-of-message packet, which asks the milter for
+    /// its decision. Returns `Continue`, or the response with which the milter ended the transfer early.
     pub(super) async fn send_message(&mut self, id: &str, message: &[u8]) -> io::Result<Response> {
         let (section, body) = message.split_at(header::length(message));
         let facts = [("i", id)];
@@ -121,7 +121,7 @@ impl Connection {
         Ok(if response == Response::Skip { Response::Continue } else { response })
     }
 
-    /// Whether the white space after a field's colon belongs to its value.
+    /// Returns whether the milter treats the white space after a field's colon as part of the value.
     pub(super) fn keeps_space(&self) -> bool {
         self.options & LEADING_SPACE != 0
     }
@@ -152,7 +152,7 @@ async fn within<T>(wait: Duration, work: impl Future<Output = io::Result<T>>) ->
     timeout(wait, work).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-/// Removes CR, because lines of a field end in LF in the milter protocol.
+/// Removes CR, because the milter protocol separates the lines of a field with a bare LF.
 fn without_carriage_returns(value: &[u8]) -> Vec<u8> {
     value.iter().copied().filter(|octet| *octet != b'\r').collect()
 }

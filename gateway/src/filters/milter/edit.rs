@@ -13,7 +13,7 @@ pub(super) struct MessageEdits {
     pub(super) header: Vec<HeaderEdit>,
     /// Parts of the new body; empty if the body is unchanged.
     pub(super) body: Vec<Bytes>,
-    /// Whether values begin right after the colon.
+    /// Whether the milter's field values already include the white space after the colon.
     pub(super) keeps_space: bool,
 }
 
@@ -49,8 +49,8 @@ impl MessageEdits {
         match edit {
             HeaderEdit::Add { name, value } => pieces.push(self.field(name, value)),
             HeaderEdit::Insert { position, name, value } => {
-                // Positions count this server's own field, which is added on top later and is not in
-                // `pieces`.
+                // The milter's positions include this server's Received field. That field is added on top
+                // later, and is not in `pieces`.
                 let before = (*position as usize).saturating_sub(2);
                 let fields = pieces.iter().enumerate().filter(|(_, piece)| piece.name.is_some());
                 let place = match position {
@@ -73,7 +73,7 @@ impl MessageEdits {
         }
     }
 
-    /// Writes a field. Whatever the value contains, it cannot end the field or the section.
+    /// Formats a header field. No octets in `value` can end the field or the header section early.
     fn field<'m>(&self, name: &'m [u8], value: &[u8]) -> Piece<'m> {
         let mut text = [name, b":"].concat();
         if !self.keeps_space {
@@ -99,7 +99,7 @@ impl MessageEdits {
     }
 }
 
-/// Splits a header section, without the empty line at its end.
+/// Splits a header section into pieces. The final empty line is left out.
 fn pieces(section: &[u8]) -> Vec<Piece<'_>> {
     let mut pieces = Vec::new();
     let mut done = 0;

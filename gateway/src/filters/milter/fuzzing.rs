@@ -1,4 +1,5 @@
-//! Invariants of what milters send, for any octets. Only built for tests and fuzzing.
+//! Invariants that must hold for any octets that a milter sends. This module is built only for tests and
+//! fuzzing.
 
 use bytes::{Bytes, BytesMut};
 
@@ -7,8 +8,8 @@ use super::packet::{self, HeaderEdit};
 use crate::limits;
 use crate::message::header;
 
-/// Parses the octets as milter packets. Then treats them as a message, and adds the message's own fields to
-/// it again. Asserts that each addition yields exactly one field and that the body is unchanged.
+/// Parses the octets as milter packets. Then treats the same octets as a message, and adds each of its header
+/// fields a second time. Asserts that each addition yields exactly one field and that the body is unchanged.
 pub fn assert_sound(octets: &[u8]) {
     let mut input = BytesMut::from(octets);
     while let Ok(Some(packet)) = packet::read(&mut input) {

@@ -2,7 +2,7 @@
 //! protocol of libmilter.
 //!
 //! Reading order: `packet`, `connection` (one milter), `session` (all milters, for one SMTP connection),
-//! `edit` (their changes to a message).
+//! `edit` (applies the milters' changes to a message).
 
 mod connection;
 mod edit;

@@ -21,7 +21,7 @@ const ACTIONS: u32 = 0xff;
 /// Protocol flags that are offered to milters: [`Stage::unwanted`], [`Stage::unanswered`], SMFIP_SKIP (0x400) and
 /// [`LEADING_SPACE`]. SMFIP_RCPT_REJ (0x800) is not offered.
 const OPTIONS: u32 = 0x1f_f7ff;
-/// The white space after a field's colon belongs to its value.
+/// Protocol flag: the white space after a field's colon is part of the field's value.
 pub(super) const LEADING_SPACE: u32 = 0x10_0000;
 
 /// A stage of the session.
@@ -119,13 +119,13 @@ pub enum EnvelopeEdit {
 /// A response of a milter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Response {
-    /// Go on.
+    /// Continue with the next stage.
     Continue,
-    /// Go on without consulting this milter further.
+    /// Continue without consulting this milter further.
     Accept,
     /// Drop the message, and tell the client that it was accepted.
     Discard,
-    /// Refuse.
+    /// Refuse with this reply.
     Refuse(Reply),
     /// The milter needs no more of the body.
     Skip,
@@ -176,7 +176,8 @@ pub(super) fn write_abort(out: &mut BytesMut) {
 /// The packet that ends a session.
 pub(super) const QUIT: &[u8] = b"\0\0\0\x01Q";
 
-/// Takes a packet from the input: its command and data. `None` if it is not complete.
+/// Removes one packet from the input, and returns its command and data. Returns `None` if the packet is not
+/// complete yet.
 pub(crate) fn read(input: &mut BytesMut) -> io::Result<Option<(u8, Bytes)>> {
     let Some(octets) = input.first_chunk::<4>() else { return Ok(None) };
     let octets = u32::from_be_bytes(*octets) as usize;

@@ -23,7 +23,8 @@ impl Shared {
         if !self.passwords.is_contended() {
             return Some(CheckPriority::Low(rank));
         }
-        // The throttle knows only the logins on this node since its start. The stored logins cover all nodes.
+        // The throttle knows only the logins on this node since the node started. The stored logins cover all
+        // nodes.
         if let Some(account) = &claim.account
             && self.recent_logins.has_source(account.id, claim.source).await
         {
@@ -38,10 +39,11 @@ impl Shared {
         Some(CheckPriority::Low(rank))
     }
 
-    /// Compares the password with the account's SCRAM keys, which costs about a tenth of a hash. Returns `None` if the
-    /// attempt was evicted.
+    /// Compares the password with the account's SCRAM keys, which takes about a tenth of the time of a
+    /// password hash. Returns `None` if the attempt was evicted.
     ///
-    /// The keys are derived even if the account has none or does not exist, so that the response time reveals neither.
+    /// Keys are derived from the password even if the account has no stored keys or does not exist, so that
+    /// the response time does not reveal either case.
     async fn screen(&self, claim: &LoginAttempt, rank: Rank) -> Option<Likelihood> {
         let account = claim.account.as_deref();
         let salt = account.and_then(|account| self.directory.scram_salt_of(&account.address));
@@ -75,7 +77,8 @@ mod tests {
     use super::*;
     use crate::login::{Authenticator, LoginConfig};
 
-    /// Returns an authenticator that has never seen a login, and ann@a.example with the password `right`.
+    /// Returns an authenticator that has never seen a login. Its directory contains ann@a.example with the
+    /// password `right`.
     async fn restarted_node() -> Authenticator {
         let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
         let directory = directory.with_cluster_key(Secret::new([7; 32]));

@@ -1,4 +1,4 @@
-//! Logins by SCRAM: salts, proofs, and the keys that are stored for them.
+//! Logins by SCRAM: provides salts, verifies proofs, and stores the SCRAM keys of passwords.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,14 +22,14 @@ use crate::login::throttle::{Decision, Verification};
 use crate::net::Drain;
 
 impl Authenticator {
-    /// Hashes a new password of the account with that address.
+    /// Hashes a new password for the account at `address`.
     pub async fn store(&self, address: &Address, password: &str) -> Result<StoredPassword, PasswordError> {
         let hash = self.shared.passwords.hash(password).await?;
         let scram = self.shared.scram_keys(address, &normalize(password)?, hash.expose().as_bytes()).await;
         Ok(StoredPassword { hash, scram })
     }
 
-    /// Returns the keys of a new app password with that id.
+    /// Derives the SCRAM keys for a new app password.
     pub async fn app_password_keys(
         &self,
         address: &Address,
@@ -45,7 +45,8 @@ impl Authenticator {
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
         let is_ready = match self.shared.external.is_empty() {
             true => self.shared.directory.has_all_scram_keys(known).await,
-            // An LDAP server or a foreign hash needs the password itself.
+            // SCRAM cannot work with external directories, because LDAP servers and foreign hashes need the
+            // cleartext password.
             false => Ok(false),
         };
         match is_ready {
@@ -195,8 +196,8 @@ impl Shared {
         self.directory.seal_scram_keys(address, stored_hash, &verifier)
     }
 
-    /// Stores the SCRAM keys of the password that was just verified, unless it already has keys. The login
-    /// does not wait for the write.
+    /// Stores the SCRAM keys of the password that was just verified, unless its keys are already stored. The
+    /// login does not wait for the write.
     pub(super) fn add_scram_keys(
         self: &Arc<Self>,
         account: &Account,

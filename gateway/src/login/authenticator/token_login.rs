@@ -11,9 +11,9 @@ use crate::login::identity_provider::{self, IdentityProvider, TokenError};
 use crate::login::sasl::logged_login;
 
 impl Authenticator {
-    /// Returns the account for which an identity provider has issued this token. `login` is the name that the client has
-    /// sent with it, or empty. Invalid tokens do not count as failed logins: they cannot be guessed, and mail programs
-    /// often try an expired one first.
+    /// Returns the account for which an identity provider has issued this token. `login` is the name that the
+    /// client has sent with the token, and may be empty. Invalid tokens do not count as failed logins,
+    /// because tokens cannot be guessed and mail programs often try an expired token first.
     pub(super) async fn verify_token(
         &self,
         login: &str,
@@ -45,9 +45,10 @@ impl Authenticator {
         }
     }
 
-    /// Returns the provider that the token names as its issuer. If the token names none, returns the provider
-    /// with introspection that serves the login's domain, if there is exactly one. A token is never sent to
-    /// several providers, because each of them could then use the tokens of the others.
+    /// Returns the provider that the token names as its issuer. If the token names no issuer, returns the
+    /// provider that serves the login's domain and supports introspection, provided that there is exactly one
+    /// such provider. A token is never sent to several providers, because a provider could then misuse tokens
+    /// that another provider has issued.
     async fn provider_of(
         &self,
         login: &str,

@@ -5,20 +5,20 @@ use std::path::PathBuf;
 
 use sterna_storage::types::DomainName;
 
-/// An SQL database, and the accounts that it has password hashes for.
+/// An SQL database with password hashes, and the accounts that use it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SqlConfig {
-    /// Domains of the accounts; empty: all.
+    /// Domains of the accounts that use this database. An empty list means all domains.
     pub domains: Vec<DomainName>,
     /// The servers, in the order in which they are tried.
     pub servers: Vec<SqlServer>,
     /// Whether connections need TLS.
     pub tls: bool,
-    /// PEM file with a CA that is trusted besides those of the system.
+    /// PEM file with a CA that is trusted in addition to the system's CAs.
     pub authority: Option<PathBuf>,
-    /// User of the database.
+    /// The database user that Sterna logs in as.
     pub login: String,
-    /// File with its password, read for each new connection.
+    /// File with the database user's password. It is read for each new connection.
     pub password_file: Option<PathBuf>,
     /// SQL query that returns the hash in its first column. `{address}`, `{local}` and `{domain}` become
     /// bound parameters.
@@ -28,7 +28,7 @@ pub struct SqlConfig {
 /// One server of a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SqlServer {
-    /// The protocol that it speaks.
+    /// The protocol that the server speaks.
     pub kind: SqlKind,
     /// Name or IP address, without brackets.
     pub host: String,

@@ -45,12 +45,13 @@ impl SqlDirectory {
         Ok(Self { config, tls, permits: Semaphore::new(limits::SQL_CONNECTIONS), idle: Mutex::default() })
     }
 
-    /// Returns the domains of its accounts; empty: all.
+    /// Returns the domains that this database serves. An empty list means all domains.
     pub(in crate::login) fn domains(&self) -> &[DomainName] {
         &self.config.domains
     }
 
-    /// Returns the account's hash; `None` if the query finds no row, or NULL. Fails if no server answers it.
+    /// Returns the account's hash; `None` if the query returns no row or a NULL value. Fails if no server
+    /// answers the query.
     pub(in crate::login) async fn hash(&self, address: &Address) -> Result<Hash, PasswordError> {
         let Ok(Ok(_permit)) = timeout(limits::SQL_TIMEOUT, self.permits.acquire()).await else {
             tracing::warn!("cannot read a password hash: all SQL connections are in use");
@@ -95,7 +96,7 @@ impl SqlDirectory {
         })
     }
 
-    /// Runs the query, and keeps the connection if it succeeds.
+    /// Runs the query. If the query succeeds, the connection is returned to the pool.
     async fn query(&self, mut connection: Connection, address: &Address) -> Result<Hash, String> {
         let mut rows = match &mut connection {
             Connection::Postgres(connection) => connection.query(&self.config.query, address).await?,

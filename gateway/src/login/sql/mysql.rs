@@ -42,7 +42,7 @@ impl MySql {
         Conn::new(options).await.map(Self).map_err(|error| error.to_string())
     }
 
-    /// Returns the first column of the first two rows.
+    /// Runs the query, and returns the first column of at most two rows.
     pub(super) async fn query(
         &mut self,
         query: &str,

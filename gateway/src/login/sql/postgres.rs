@@ -37,7 +37,8 @@ impl Postgres {
         password: Option<&Secret<String>>,
     ) -> Result<Self, String> {
         let mut config = Config::new();
-        // The library gets a stream that is encrypted already.
+        // The library's own TLS is switched off, because any TLS handshake is done before the library gets
+        // the stream.
         config.user(login).dbname(&server.database).application_name("sterna").ssl_mode(SslMode::Disable);
         if let Some(password) = password {
             config.password(password.expose());
@@ -66,7 +67,7 @@ impl Postgres {
         Ok(connection)
     }
 
-    /// Returns the first column of the first two rows.
+    /// Runs the query, and returns the first column of at most two rows.
     pub(super) async fn query(&self, query: &str, address: &Address) -> Result<Vec<Option<String>>, String> {
         let mut values = Vec::new();
         let query = fill_in(query, address, |value| {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::super::{Encoding, Kind, Section, Structure, Summary, fuzzing};
 use super::*;
 
-/// One line for each part: `depth type/subtype body`, with the body of a leaf in quotes.
+/// Returns one line for each part: `depth type/subtype body`, with the body of a leaf in quotes.
 fn outline(message: &str) -> String {
     let (structure, _) = parse(message.as_bytes());
     let mut lines = Vec::new();

@@ -1,5 +1,6 @@
-//! The form in which texts are compared: composed characters in lower case, each run of white space as one
-//! space, and no zero-width characters. The result does not depend on how the text is divided into pieces.
+//! Folds text into the form in which it is compared: characters are composed and in lower case, each run of
+//! white space becomes one space, and zero-width characters are removed. The result does not depend on how
+//! the text is divided into pieces.
 
 use icu_normalizer::ComposingNormalizerBorrowed;
 
@@ -10,7 +11,8 @@ const COMBINED_MAX: usize = 1_000;
 /// Folds a text piece by piece.
 #[derive(Debug, Default)]
 pub(super) struct Folding {
-    /// Lower case, not yet composed. The last character may combine with the next one.
+    /// Text that is in lower case but not yet composed. Its last character may still combine with the next
+    /// character of the input.
     pending: String,
     /// Number of characters in the current combining sequence.
     combined: usize,
@@ -32,7 +34,7 @@ pub(super) fn fold_into(text: &str, out: &mut String) {
 }
 
 impl Folding {
-    /// Adds a piece, and appends what is complete to `out`.
+    /// Adds a piece of text, and appends to `out` the folded text that further input cannot change.
     pub(super) fn push(&mut self, text: &str, out: &mut String) {
         if text.is_ascii() {
             self.push_ascii(text);
@@ -47,7 +49,7 @@ impl Folding {
         }
     }
 
-    /// Appends the rest, and begins a new text.
+    /// Appends the pending text to `out`, and resets the state for a new text.
     pub(super) fn finish(&mut self, out: &mut String) {
         self.compose(self.pending.len(), out);
         *self = Self::default();
@@ -92,7 +94,7 @@ impl Folding {
         } else {
             self.combined += 1;
         }
-        // The final sigma of Greek words is the same letter.
+        // Greek has a separate lower-case sigma for the end of a word. Treat it as the ordinary sigma.
         match character {
             'ς' => self.pending.push('σ'),
             _ => self.pending.extend(character.to_lowercase()),
@@ -111,8 +113,8 @@ impl Folding {
     }
 }
 
-/// Returns true only for characters that never combine with the preceding one. It does not recognize all such
-/// characters: it is enough that every ordinary text contains some that it recognizes.
+/// Returns true only for characters that never combine with the preceding one. The function need not
+/// recognize all such characters, as long as it recognizes some in every ordinary text.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,

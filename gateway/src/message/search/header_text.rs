@@ -6,14 +6,15 @@ use super::folding::fold_into;
 use crate::message::structure::{Part, Structure};
 use crate::message::{encoded_word, header, parameter};
 
-/// An unbroken run of base64 characters is not searchable from this length on. Otherwise signatures and seals
+/// An unbroken run of at least this many base64 characters is not searchable. Otherwise signatures and seals
 /// would double the text of typical messages, and would match short search strings by chance.
 const CODED_OCTETS: usize = 50;
 /// Fields in which long runs of base64 characters remain searchable.
 const IDENTIFIERS: [&str; 3] = ["message-id", "references", "in-reply-to"];
 
-/// Appends the fields of a header section in their folded form, one per line: unfolded, with encoded words
-/// decoded. A needle never contains a line break, so it matches within one field.
+/// Appends the fields of a header section to `out`, one per line. Each field is joined into one line, its
+/// encoded words are decoded, and its text is folded for comparison. A needle never contains a line break, so
+/// it matches within one field.
 pub fn push_header(section: &[u8], out: &mut String) {
     for field in header::fields(section) {
         let line = header::unfold(field.raw);
@@ -44,7 +45,7 @@ fn push_without_codes(line: &str, out: &mut String) {
     fold_into(&line[shown..], out);
 }
 
-/// Appends the names and descriptions of all parts, as people read them, in their folded form, one per line.
+/// Appends the decoded file names and descriptions of all parts in their folded form, one per line.
 pub fn push_part_names(structure: &Structure<'_>, out: &mut String) {
     for part in structure.parts() {
         push_names(part, out);
@@ -54,7 +55,7 @@ pub fn push_part_names(structure: &Structure<'_>, out: &mut String) {
     }
 }
 
-/// Appends the names of a part in their folded form, one per line.
+/// Appends the decoded file names of a part in their folded form, one per line.
 pub(crate) fn push_names(part: &Part<'_>, out: &mut String) {
     let disposition = part.disposition.iter().flat_map(|(_, parameters)| parameters);
     for (name, value) in part.parameters.iter().chain(disposition) {

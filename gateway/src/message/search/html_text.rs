@@ -11,8 +11,8 @@ const INLINE: [&str; 30] = [
     "kbd", "mark", "q", "s", "samp", "small", "span", "strike", "strong", "sub", "sup", "tt", "u", "var",
     "wbr",
 ];
-/// Octets from `<` on that suffice to decide what begins there: `</`, the longest name above, and the character
-/// after it.
+/// Number of octets, starting at `<`, that are enough to recognize a tag: `</`, the longest name in `HIDDEN`
+/// or `INLINE`, and one more character.
 const TAG_OCTETS: usize = 12;
 
 /// Returns the text of a whole HTML document.
@@ -35,7 +35,7 @@ enum State {
     #[default]
     Text,
     Comment,
-    /// After a tag's name. The content of a hidden element follows the tag.
+    /// Inside a tag, after its name. If the element is hidden, its content is skipped after the tag.
     Tag {
         quote: Option<char>,
         after_equals: bool,

@@ -1,11 +1,12 @@
-//! SEARCH in the text of messages (RFC 9051 §6.4.4): finds substrings, as people read them.
+//! SEARCH in the text of messages (RFC 9051 §6.4.4). It finds substrings in the decoded text, as a mail
+//! program would display that text.
 //!
-//! - `needle`: searches single header fields, without a copy of them
-//! - `folding`: the form in which texts are compared
-//! - `html_text`, `part_text`, `header_text`: a message's searchable text, for TEXT and BODY. The direct
-//!   search and the index both use it, so that they find the same messages
-//! - `documents`: attachments with text that only the index has
-//! - `text_needle`: searches that text piece by piece
+//! - `needle`: searches individual header fields without copying them
+//! - `folding`: converts text to the form in which it is compared
+//! - `html_text`, `part_text`, `header_text`: extract a message's searchable text for TEXT and BODY. The
+//!   direct search and the index both use this text, so that they find the same messages
+//! - `documents`: finds attached documents. Their text can be searched only through the index
+//! - `text_needle`: searches a message's searchable text piece by piece
 
 mod documents;
 mod folding;

@@ -9,24 +9,26 @@ use memchr::memmem;
 use crate::message::address::HeaderAddress;
 use crate::message::{encoded_word, header};
 
-/// The text to find. An ASCII needle is compared ignoring ASCII case, any other by Unicode lower case.
+/// The text to find. An ASCII needle is compared ignoring ASCII case. Any other needle is compared in Unicode
+/// lower case.
 #[derive(Debug, Clone)]
 pub struct Needle {
     folded: String,
     finder: memmem::Finder<'static>,
-    /// Index in `folded` of the octet that is rarest in text; the search looks for it first.
+    /// Index in `folded` of the octet that is least common in typical text. The search looks for this octet
+    /// first.
     rarest: usize,
 }
 
-/// The most common octets of text, in descending order.
+/// The most common octets in typical text, most common first.
 const COMMON: &[u8] = b" etaoinsrhldcumfpgwyb.,\n\r-v01k2345678x9\"'=/:jqz";
 
 /// Needles longer than this, in octets, are searched in a lower-case copy of the text. The direct comparison
 /// would cost up to the needle's length at every partial match.
 const LONG_OCTETS: usize = 64;
 
-/// Converts to composed characters in lower case, independent of a letter's position: the final sigma of Greek
-/// words becomes a normal one.
+/// Converts text to composed characters in lower case. The result does not depend on a letter's position: the
+/// final sigma of Greek words becomes an ordinary sigma.
 fn folded(text: &str) -> String {
     let lower = text.to_lowercase();
     let lower = if lower.contains('ς') { lower.replace('ς', "σ") } else { lower };
@@ -37,7 +39,7 @@ fn folded(text: &str) -> String {
 }
 
 impl Needle {
-    /// Creates it from the text of a search key, already decoded from the command's charset.
+    /// Creates a needle from the text of a search key, already decoded from the command's charset.
     pub fn new(text: &str) -> Self {
         let folded = folded(text);
         let finder = memmem::Finder::new(folded.as_bytes()).into_owned();
@@ -46,7 +48,7 @@ impl Needle {
         Self { rarest: rarest.map_or(0, |(at, _)| at), folded, finder }
     }
 
-    /// Returns whether the text contains the needle. Every text contains an empty one.
+    /// Returns whether the text contains the needle. Every text contains an empty needle.
     pub fn is_in(&self, text: &str) -> bool {
         if self.folded.is_ascii() {
             return self.is_in_octets(text.as_bytes());
@@ -67,8 +69,8 @@ impl Needle {
             .any(|at| octets[at..at + needle.len()].eq_ignore_ascii_case(needle))
     }
 
-    /// Returns whether an unfolded header value contains the needle, after decoding encoded words. Many programs
-    /// fold with a tab, which clients show as a space.
+    /// Returns whether an unfolded header value contains the needle, after decoding encoded words. Tabs are
+    /// treated as spaces, because many programs fold header lines with a tab and clients show it as a space.
     pub fn is_in_value(&self, value: &[u8]) -> bool {
         if memchr::memchr(b'\t', value).is_some() && !self.folded.contains('\t') {
             let spaced: Vec<u8> =

@@ -1,4 +1,5 @@
-//! The searchable text of one text part, decoded piece by piece: transfer encoding, charset, HTML.
+//! Extracts the searchable text of one text part piece by piece. It decodes the transfer encoding, then the
+//! charset, then HTML.
 
 use std::ops::Range;
 
@@ -17,20 +18,20 @@ const SAMPLE_OCTETS: usize = 1024;
 /// A range of the message that a body search covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Region {
-    /// Index of its part in [`Structure::parts`].
+    /// Index in [`Structure::parts`] of the part that contains the region.
     pub part: usize,
     /// Octet range in the stored message, without the header lines added in front.
     pub range: Range<u64>,
-    /// How to read it.
+    /// How to read the region.
     pub kind: RegionKind,
 }
 
 /// How to read a region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RegionKind {
-    /// The header of an attached message: [`super::push_header`].
+    /// The header of an attached message, which is read with [`super::push_header`].
     Header,
-    /// A text part's body: [`PartText`].
+    /// The body of a text part, which is read with [`PartText`].
     Text,
 }
 
@@ -76,7 +77,7 @@ enum Charset {
 }
 
 impl PartText {
-    /// Returns `None` if the part is not text or its encoding is unknown.
+    /// Creates a decoder for the part. Returns `None` if the part is not text or its encoding is unknown.
     pub fn new(part: &Part<'_>) -> Option<Self> {
         if !is_searched(part) {
             return None;
@@ -96,7 +97,7 @@ impl PartText {
         })
     }
 
-    /// Reads text in UTF-8 that is not encoded.
+    /// Creates a decoder for UTF-8 text without a transfer encoding.
     pub fn plain() -> Self {
         Self {
             transfer: Decoder::identity(),
@@ -140,7 +141,7 @@ impl PartText {
 }
 
 impl Charset {
-    /// Appends the text of the next octets.
+    /// Decodes the next octets, and appends their text to `out`.
     fn decode(&mut self, octets: &[u8], is_last: bool, out: &mut String) {
         let joined: Vec<u8>;
         let mut octets = octets;

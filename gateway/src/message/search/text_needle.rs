@@ -4,7 +4,7 @@ use memchr::memmem;
 
 use super::folding::folded;
 
-/// The text of a TEXT or BODY key.
+/// The search string of a TEXT or BODY key.
 #[derive(Debug, Clone)]
 pub struct TextNeedle {
     folded: String,
@@ -12,7 +12,7 @@ pub struct TextNeedle {
 }
 
 impl TextNeedle {
-    /// Creates it from the text of a search key, already decoded from the command's charset.
+    /// Creates a needle from the text of a search key, already decoded from the command's charset.
     pub fn new(text: &str) -> Self {
         let folded = folded(text);
         let finder = memmem::Finder::new(folded.as_bytes()).into_owned();
@@ -25,7 +25,7 @@ impl TextNeedle {
     }
 }
 
-/// A search in progress. Keeps only what may be the beginning of a match.
+/// A search in progress. It keeps only the end of the text searched so far, where a match may begin.
 #[derive(Debug)]
 pub struct TextMatch<'n> {
     needle: &'n TextNeedle,
@@ -34,7 +34,7 @@ pub struct TextMatch<'n> {
 }
 
 impl<'n> TextMatch<'n> {
-    /// Every text contains an empty needle.
+    /// Starts a search. An empty needle counts as found at once.
     pub fn new(needle: &'n TextNeedle) -> Self {
         Self { needle, tail: Vec::new(), is_found: needle.folded.is_empty() }
     }

@@ -1,4 +1,4 @@
-//! Logins by SCRAM, with a client that derives its keys by itself.
+//! Tests logins by SCRAM with a client that derives its keys without the server's code.
 
 use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
@@ -21,7 +21,8 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// Creates ann@a.example with the password `right`, set as a hash: it has no keys yet.
+    /// Creates ann@a.example with the password `right`. The password is set as a hash, so it has no SCRAM
+    /// keys yet.
     async fn new() -> Self {
         let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
         let directory = directory.with_cluster_key(Secret::new([7; 32]));
@@ -54,7 +55,7 @@ impl Fixture {
         }
     }
 
-    /// Returns the account, after checking the server's signature.
+    /// Logs in by SCRAM, checks the server's signature, and returns the account.
     async fn scram(&self, login: &str, password: &str, source: IpAddr) -> Result<Arc<Account>, LoginError> {
         let mechanism = Mechanism::Scram(scram::ChannelBinding::NotOffered);
         let bare = format!("n={login},r=fyko+d2lbbFgONRv9qkxdawL");

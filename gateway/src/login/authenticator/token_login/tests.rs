@@ -1,4 +1,4 @@
-//! Logins by token, with an identity provider on loopback that answers as each test says.
+//! Tests logins by token against an identity provider on loopback. Each test sets the provider's answers.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -145,7 +145,7 @@ async fn log_in(authenticator: &Authenticator, login: &str, token: &str) -> Resu
     authenticator.verify_token(login, &Secret::new(token.to_owned())).await.map(drop)
 }
 
-/// Returns answers that say nothing about a token or about keys.
+/// Returns provider responses that are usable neither as token information nor as keys.
 fn nonsense() -> Vec<Answer> {
     let valid = json!({"active": true, "client_id": "mail", "email": "ann@a.example"}).to_string();
     let long = valid.clone() + &" ".repeat(limits::IDENTITY_PROVIDER_OCTETS);
