@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::test_env::print_uncaptured;
 
-/// The running program. Dropping it kills it, and prints its output if the test has failed.
+/// The running program. Dropping this value kills the program, and prints its output if the test has failed.
 #[derive(Debug)]
 pub struct Background {
     name: String,
@@ -31,7 +31,7 @@ impl Background {
 
     /// Stops the program, as if the machine had lost power.
     pub fn kill(&mut self) {
-        // It may have exited by itself.
+        // The program may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

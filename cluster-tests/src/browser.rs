@@ -29,7 +29,7 @@ pub struct View {
     pub is_dark: bool,
 }
 
-/// The browser with one window. Dropping it closes it.
+/// The browser with one window. Dropping this value closes the browser.
 #[derive(Debug)]
 pub struct Browser {
     driver: Child,
@@ -38,7 +38,7 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts the browser. It can reach only this machine.
+    /// Starts the browser, which can reach only this machine.
     pub fn start() -> Self {
         let port = free_port();
         let mut command = Command::new("chromedriver");
@@ -93,7 +93,7 @@ impl Browser {
         self.call("POST", "/execute/sync", &json!({ "script": script, "args": [] }))
     }
 
-    /// Waits until the page contains a text that people can see.
+    /// Waits until this text is visible on the page.
     pub fn await_text(&self, text: &str) {
         let script = format!("return document.body.innerText.includes({})", json!(text));
         wait_for(&format!("{text:?} in the browser"), || (self.run(&script) == true).then_some(()));
@@ -148,7 +148,8 @@ impl Browser {
         wait_for("the first paint", || self.run(script).as_f64())
     }
 
-    /// Goes to another fragment of the page, and returns the milliseconds until an element of `selector` is painted.
+    /// Navigates to another URL fragment of the page, and returns the milliseconds until an element that
+    /// matches `selector` is painted.
     pub fn navigation_ms(&self, fragment: &str, selector: &str) -> f64 {
         let script = "const [fragment, selector, done] = arguments, began = performance.now();
             location.hash = fragment;
@@ -160,22 +161,23 @@ impl Browser {
         took.as_f64().expect("a number")
     }
 
-    /// Stores what the window shows as a PNG file; with `is_whole` the whole page.
+    /// Stores a screenshot as a PNG file: of the whole page if `is_whole` is set, otherwise of the visible
+    /// part.
     pub fn screenshot(&self, path: &Path, is_whole: bool) {
         let image = self.devtools("Page.captureScreenshot", &json!({ "captureBeyondViewport": is_whole }));
         let image = STANDARD.decode(image["data"].as_str().expect("an image")).expect("base64");
         fs::write(path, image).expect("a writable folder");
     }
 
-    /// Returns the errors of scripts and refused requests since the last call.
+    /// Returns the script errors and failed requests that the browser has logged since the last call.
     pub fn errors(&self) -> Vec<String> {
         let log = self.call("POST", "/se/log", &json!({ "type": "browser" }));
         let errors = log.as_array().into_iter().flatten().filter(|entry| entry["level"] == "SEVERE");
         errors.map(|entry| entry["message"].as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    /// Acts on the last visible element that matches. The last one is chosen because a dialog follows the
-    /// page in the document.
+    /// Acts on the last visible element that matches `xpath`. Choosing the last match prefers an open dialog,
+    /// because a dialog comes after the page's content in the document.
     fn on_element(&self, xpath: &str, action: &str, body: &Value) {
         wait_for(&format!("{xpath} in the browser"), || {
             let found = self.call("POST", "/elements", &json!({ "using": "xpath", "value": xpath }));
@@ -223,7 +225,8 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // Let the driver close the browser, which would otherwise outlive it. Either may have exited already.
+        // Let the driver close the browser, which would otherwise outlive the driver. The request fails if
+        // either process has exited already.
         let _ = self.request("DELETE", &format!("/session/{}", self.session), &json!({}));
         let _ = self.driver.kill();
         let _ = self.driver.wait();

@@ -16,7 +16,7 @@ use crate::server::{DOMAIN, Options, TestServer};
 pub struct TestCluster {
     /// The nodes, in order.
     pub nodes: [TestServer; 3],
-    /// Their node numbers: 1, 2 and 3, until one is replaced.
+    /// The node number of each node: 1, 2 and 3, until a node is replaced.
     pub numbers: [u64; 3],
     shared: Option<TempDir>,
 }
@@ -30,7 +30,7 @@ impl TestCluster {
         Self { shared: Some(bodies), ..trio }
     }
 
-    /// Starts a cluster with the same options for all nodes. They must set the location of bodies.
+    /// Starts a cluster with the same options for all nodes. The options must set the location of bodies.
     pub fn start_with(accounts: &[&str], options: &Options) -> Self {
         Self::start_each(accounts, |_| options.clone())
     }
@@ -47,7 +47,8 @@ impl TestCluster {
         Self::bootstrap(accounts, [0, 1, 2].map(at))
     }
 
-    /// Prepares three nodes with `cluster.voters`, which create their cluster by themselves. Starts none.
+    /// Prepares three nodes with `cluster.voters`, so that they create their cluster by themselves. Does not
+    /// start them.
     pub fn of_voters() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         std::fs::write(folder.path().join("secret"), "a secret that all three know\n").expect("written");
@@ -86,8 +87,8 @@ impl TestCluster {
     }
 
     /// Replaces a node that has lost its disk: removes it from the cluster, deletes its folder, and joins it
-    /// again. `place` and `by` are indexes; `by` runs the commands. The node is neither started nor a voter
-    /// yet: see [`Self::admit`].
+    /// again. `place` is the index of that node, and `by` is the index of the node that runs the commands.
+    /// Afterwards the node is not running and is not a voter; see [`Self::admit`].
     pub fn replace(&mut self, place: usize, by: usize) {
         self.nodes[by].cli(&["cluster", "remove", &self.numbers[place].to_string()]);
         self.nodes[place].kill();
@@ -110,7 +111,7 @@ impl TestCluster {
         serde_json::from_str(&status).expect("JSON")
     }
 
-    /// Returns the index of the node that leads a group, as another node reports it.
+    /// Returns the index of the node that leads a group, as the node at index `seen_by` reports it.
     pub fn leader(&self, group: &str, seen_by: usize) -> usize {
         wait_for("a leader", || {
             let status = self.status(seen_by);
@@ -137,8 +138,8 @@ pub fn node(options: &Options) -> TestServer {
     node_behind(options, |port| port)
 }
 
-/// As [`node`], but other nodes reach it through another port. `door` gets the node's own port and returns
-/// that other port.
+/// As [`node`], but other nodes reach it through another port. `door` is called with the node's own port, and
+/// returns the port that other nodes must use.
 pub fn node_behind(options: &Options, door: impl FnOnce(u16) -> u16) -> TestServer {
     let port = free_port();
     let door = door(port);
@@ -149,7 +150,7 @@ pub fn node_behind(options: &Options, door: impl FnOnce(u16) -> u16) -> TestServ
     TestServer::prepare(&Options { settings, ..options.clone() })
 }
 
-/// Makes a node a voter. Repeats the command while the node is still copying.
+/// Makes a node a voter. Repeats the command while the node is still copying the metadata.
 pub fn add(by: &TestServer, number: u64) {
     wait_within(10 * TIMEOUT, "a node to copy the metadata", || {
         let added = programs::run(&mut by.command(&["cluster", "add", &number.to_string()]));
@@ -157,7 +158,7 @@ pub fn add(by: &TestServer, number: u64) {
     });
 }
 
-/// Returns the join command of a new token that admits this many nodes.
+/// Creates a token that admits this many nodes, and returns the join command that contains it.
 pub fn join_command(node: &TestServer, uses: usize) -> Vec<String> {
     let command = node.cli(&["cluster", "token", "--uses", &uses.to_string()]).stdout;
     let mut words = command.split_whitespace();

@@ -1,4 +1,4 @@
-//! Runs the crash writer on a faulty disk, and records what must exist at its next run.
+//! Runs the crash writer on a faulty disk, and records what data the writer's next run must find.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
@@ -12,42 +12,42 @@ use crate::faulty_disk::{Disk, DiskFaults};
 pub struct Task<'a> {
     /// Path of the program.
     pub binary: &'a Path,
-    /// Seed of its settings and data.
+    /// Seed for the program's settings and data.
     pub seed: u64,
-    /// Number of the run on the same folder.
+    /// Number of this run among the runs on the same folder.
     pub life: u64,
-    /// Whether it writes mail with bodies, or bare keys.
+    /// Whether the program writes mail with bodies. Otherwise it writes bare keys.
     pub has_mail: bool,
     /// Number of commits.
     pub commits: u64,
-    /// Whether it reports commits before they are made.
+    /// Whether the program reports commits before it makes them.
     pub acks_early: bool,
 }
 
 /// What the program reported, and how it ended.
 #[derive(Debug, Default)]
 pub struct RunReport {
-    /// Found after opening.
+    /// Items that the program found after opening the stores.
     pub has: BTreeSet<String>,
-    /// Committed.
+    /// Items that the store acknowledged as committed.
     pub acknowledged: BTreeSet<String>,
-    /// About to be removed.
+    /// Items that the program was about to remove.
     pub dropped: BTreeSet<String>,
-    /// Removed.
+    /// Items that the program has removed.
     pub gone: BTreeSet<String>,
     /// Failed attempts, with the reason.
     pub failed: Vec<String>,
-    /// Why the stores could not be opened: an error of the disk.
+    /// The disk error that prevented the program from opening the stores, if any.
     pub refused: Option<String>,
-    /// Content that is not what was written.
+    /// Reports of content that differs from what was written.
     pub damage: Vec<String>,
-    /// Whether everything that was found is reported.
+    /// Whether the program has finished reporting what it found in the stores.
     pub is_ready: bool,
-    /// Whether all commits are made.
+    /// Whether the program has made all its commits.
     pub is_done: bool,
     /// Exit status.
     pub status: ExitStatus,
-    /// Its standard error.
+    /// The program's standard error.
     pub log: String,
 }
 
@@ -94,7 +94,8 @@ impl RunReport {
 }
 
 impl ExpectedState {
-    /// Adds the report of a run. Returns an error if data was damaged or lost, or is back after its removal.
+    /// Adds the report of a run. Returns an error if data was damaged or lost, or has reappeared after its
+    /// removal.
     pub fn settle(&mut self, told: RunReport) -> Result<(), String> {
         if !told.damage.is_empty() {
             return Err(told.damage.join("\n"));
@@ -105,7 +106,7 @@ impl ExpectedState {
             if !lost.is_empty() || !risen.is_empty() {
                 return Err(format!("lost: {lost:?}; deleted, but present again: {risen:?}"));
             }
-            // What was read once must remain.
+            // Everything that this run found must also be found by later runs.
             self.promised = told.has;
         }
         self.promised.extend(told.acknowledged);

@@ -14,7 +14,7 @@ use hickory_server::zone_handler::{AxfrPolicy, Catalog, ZoneType};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::runtime::Runtime;
 
-/// Usual time to live of records: resolvers query them again after a second.
+/// Default time to live of records. Resolvers query a record again after one second.
 const TTL_SECONDS: u32 = 1;
 
 /// The name server. Dropping it stops it.
@@ -26,12 +26,12 @@ pub struct NameServer {
 }
 
 impl NameServer {
-    /// Starts it on a free port.
+    /// Starts the name server on a free port.
     pub fn start() -> Self {
         Self::start_with_ttl(TTL_SECONDS)
     }
 
-    /// Starts it with another time to live of all records.
+    /// Starts the name server with this time to live for all records.
     pub fn start_with_ttl(ttl_seconds: u32) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -61,7 +61,7 @@ impl NameServer {
         server
     }
 
-    /// Returns its address for UDP and TCP.
+    /// Returns the name server's address, for both UDP and TCP.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

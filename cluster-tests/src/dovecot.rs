@@ -11,10 +11,10 @@ use tempfile::TempDir;
 use crate::certificates::{self, Certificates};
 use crate::host::{free_port, wait_for};
 
-/// Password of all its users.
+/// Password of every Dovecot user.
 pub const PASSWORD: &str = "dovecot-word";
 
-/// User and group id that own the mail. They need no entry in `/etc/passwd`.
+/// User id and group id that own the mail. These ids need no entry in `/etc/passwd`.
 const USER: u32 = 5000;
 
 /// A running Dovecot with Maildirs. Dropping it stops it.
@@ -22,7 +22,7 @@ const USER: u32 = 5000;
 pub struct Dovecot {
     folder: TempDir,
     certificates: Certificates,
-    /// IMAP port with TLS from the start.
+    /// IMAP port with implicit TLS.
     pub port: u16,
 }
 
@@ -34,7 +34,7 @@ impl Dovecot {
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");
-        // Its processes run as several users.
+        // Dovecot's processes run as several users, and all of them must be able to enter the folder.
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
         let certificates = certificates::generate(folder.path(), &["localhost"]);
         let dovecot = Self { folder, certificates, port: free_port() };
@@ -108,7 +108,7 @@ impl Drop for Dovecot {
         let master = fs::read_to_string(self.path("run/master.pid")).ok();
         let master = master.and_then(|pid| rustix::process::Pid::from_raw(pid.trim().parse().ok()?));
         if let Some(master) = master {
-            // It may have ended by itself.
+            // Dovecot may have exited already.
             let _ = rustix::process::kill_process(master, rustix::process::Signal::TERM);
             wait_for("Dovecot to end", || rustix::process::test_kill_process(master).err());
         }

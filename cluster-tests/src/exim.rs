@@ -1,5 +1,5 @@
-//! Exim as the mail hosts of other domains. Debian installs only one mail server, so `.ci/run` unpacks Exim's package into
-//! `~/.cache/sterna/exim`.
+//! Runs Exim as the mail hosts of other domains. Debian allows only one mail server to be installed, so
+//! `.ci/run` unpacks Exim's package into `~/.cache/sterna/exim`.
 
 use std::env;
 use std::fs;
@@ -29,7 +29,8 @@ impl Exim {
     pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path();
-        // The processes that receive and forward mail run as another user, which may not enter the home folder.
+        // The processes that receive and forward mail run as another user, and that user is not allowed to
+        // enter the home folder.
         let program = path.join("exim");
         fs::copy(unpacked(), &program).expect("a writable folder");
         for own in [path, &program] {

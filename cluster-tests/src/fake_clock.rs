@@ -1,12 +1,12 @@
-//! A separate wall clock for a process, which can be set while the process runs. It uses libfaketime
-//! (Debian's package `faketime`). Monotonic clocks are not changed.
+//! A separate wall clock for one process. A test can set the clock while the process runs. It uses
+//! libfaketime (Debian's package `faketime`). Monotonic clocks are not changed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-/// Path of the library below a folder of libraries, in its variant for multithreaded programs.
+/// Path of the multithreaded variant of libfaketime, relative to a library folder.
 const LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 
 /// A wall clock. It shows the machine's time until it is set.
@@ -24,15 +24,15 @@ impl Default for FakeClock {
 }
 
 impl FakeClock {
-    /// Sets it this many seconds ahead of the machine's time; a negative number sets it back.
+    /// Sets the clock this many seconds ahead of the machine's time. A negative number sets it behind.
     pub fn set(&self, seconds: i64) {
         let next = self.folder.path().join("next");
         fs::write(&next, format!("{seconds:+}\n")).expect("a writable folder");
-        // A rename is atomic: no reader sees half of the value.
+        // A rename is atomic, so no reader sees a partly written value.
         fs::rename(next, self.file()).expect("a writable folder");
     }
 
-    /// Returns the environment variables for the process.
+    /// Returns the environment variables that make a process use this clock.
     pub fn environment(&self) -> Vec<(&'static str, &'static str)> {
         // A leak is acceptable: a test creates only a few clocks.
         let leaked = |path: &Path| &*path.to_str().expect("UTF-8").to_owned().leak();
@@ -41,7 +41,7 @@ impl FakeClock {
             ("FAKETIME_TIMESTAMP_FILE", leaked(&self.file())),
             ("FAKETIME_NO_CACHE", "1"),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-            // Keep the real times of files.
+            // Do not fake the timestamps of files.
             ("NO_FAKE_STAT", "1"),
         ]
     }

@@ -14,7 +14,7 @@ use crate::programs::run;
 pub const ACCESS_KEY: &str = "GKabababababababababababab";
 /// Secret key for clients.
 pub const SECRET_KEY: &str = "cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd";
-/// The only region for which it accepts signatures.
+/// The only region for which Garage accepts request signatures.
 pub const REGION: &str = "garage";
 
 /// The service. Dropping it stops it.
@@ -26,12 +26,12 @@ pub struct Garage {
 }
 
 impl Garage {
-    /// Returns whether it is installed.
+    /// Returns whether Garage is installed.
     pub fn is_installed() -> bool {
         Command::new("garage").arg("--version").stdout(Stdio::null()).status().is_ok()
     }
 
-    /// Starts it with one bucket.
+    /// Starts Garage with one bucket.
     pub fn start(bucket: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let (path, port, calls) = (folder.path(), free_port(), free_port());
@@ -64,13 +64,13 @@ impl Garage {
         service
     }
 
-    /// Returns the URL of its S3 service.
+    /// Returns the URL of Garage's S3 service.
     pub fn endpoint(&self) -> String {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    /// Returns the settings of this bucket for `standby.bodies`, as an inline table. Writes its credentials to the
-    /// service's folder.
+    /// Returns the settings of this bucket for `standby.bodies`, as an inline table. Also writes the bucket's
+    /// credentials to the service's folder.
     pub fn bodies(&self, bucket: &str) -> String {
         let (file, endpoint) = (self.folder.path().join("credentials"), self.endpoint());
         let keys = format!("AWS_ACCESS_KEY_ID={ACCESS_KEY}\nAWS_SECRET_ACCESS_KEY={SECRET_KEY}\n");

@@ -22,7 +22,8 @@ pub struct HaProxy {
 }
 
 impl HaProxy {
-    /// Forwards to each of these ports on 127.0.0.1, with its options of HAProxy's `server` line.
+    /// Starts HAProxy, which forwards to each of these ports on 127.0.0.1. Each port comes with options for
+    /// its `server` line in HAProxy's configuration.
     pub fn start(servers: &[(u16, &str)]) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let ports: Vec<u16> = servers.iter().map(|_| free_port()).collect();
@@ -44,7 +45,7 @@ impl HaProxy {
         proxy
     }
 
-    /// Returns the port that leads to the server with this index.
+    /// Returns the HAProxy port that forwards to the server with this index.
     pub fn port(&self, server: usize) -> u16 {
         self.ports[server]
     }

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
-/// Default timeout. CI machines are slow and shared.
+/// Default timeout. It is long because CI machines are slow and shared.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns a TCP port that is free on loopback. No port is returned twice in a process. Ports are below the
@@ -47,8 +47,8 @@ pub fn wait_within<T>(timeout: Duration, what: &str, mut condition: impl FnMut()
             return value;
         }
         assert!(begin.elapsed() < timeout, "timed out waiting for {what}");
-        // Many conditions start a program. Poll less often in a long wait, to leave the processors to other
-        // tests.
+        // Many conditions start a program, which is expensive. Poll less often the longer the wait lasts, to
+        // leave CPU time to other tests.
         let pause = (asked.elapsed() * 5).min(begin.elapsed() / 4);
         std::thread::park_timeout(pause.clamp(Duration::from_millis(20), Duration::from_secs(1)));
     }

@@ -1,4 +1,4 @@
-//! A small identity provider: OpenSSL serves its documents, and tokens are signed here.
+//! A small identity provider: OpenSSL serves the provider's documents, and this module signs the tokens.
 
 use std::fs;
 use std::path::Path;
@@ -34,7 +34,7 @@ impl IdentityProvider {
         let provider = Self { program: None, folder, files, port: free_port(), key };
         let issuer = provider.issuer();
         let discovery = json!({"issuer": issuer, "jwks_uri": format!("{issuer}/keys")});
-        // The octet 4, then both coordinates.
+        // The public key consists of the octet 4, followed by the x and y coordinates.
         let (x, y) = provider.key.public_key_raw()[1..].split_at(32);
         let coordinate = |octets| BASE64_URL_SAFE_NO_PAD.encode(octets);
         let key = json!({"kty": "EC", "crv": "P-256", "use": "sig", "kid": "one", "x": coordinate(x), "y": coordinate(y)});
@@ -49,7 +49,7 @@ impl IdentityProvider {
         fs::write(path, document.to_string()).expect("a writable folder");
     }
 
-    /// Starts it, and waits until it answers.
+    /// Starts the provider, and waits until it answers.
     pub fn start(&mut self) {
         let mut command = Command::new("openssl");
         command.args(["s_server", "-quiet", "-WWW", "-accept", &format!("127.0.0.1:{}", self.port)]);
@@ -58,27 +58,27 @@ impl IdentityProvider {
         wait_for("the identity provider", || std::net::TcpStream::connect(("127.0.0.1", self.port)).ok());
     }
 
-    /// Stops it.
+    /// Stops the provider.
     pub fn stop(&mut self) {
         self.program = None;
     }
 
-    /// Returns its URL.
+    /// Returns the provider's URL, which is the issuer of its tokens.
     pub fn issuer(&self) -> String {
         format!("https://localhost:{}", self.port)
     }
 
-    /// Returns the CA that has signed its certificate.
+    /// Returns the CA that has signed the provider's certificate.
     pub fn authority(&self) -> &Path {
         &self.files.authority
     }
 
-    /// Returns a token for the mail programs of the address, valid for this time.
+    /// Returns a token with which a mail program logs in as `address`. The token is valid for `seconds`.
     pub fn token(&self, address: &str, seconds: i64) -> String {
         self.sign(json!({"email": address, "azp": "mail"}), seconds)
     }
 
-    /// Signs claims, together with the issuer and the time until which they are valid.
+    /// Adds the issuer and the expiry time to the claims, and signs them.
     pub fn sign(&self, mut claims: Value, seconds: i64) -> String {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970").as_secs();
         claims["iss"] = self.issuer().into();

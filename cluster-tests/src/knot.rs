@@ -20,7 +20,7 @@ pub struct Knot {
 }
 
 impl Knot {
-    /// Starts it as the primary server of `zone`, in which all names have the address 127.0.0.1.
+    /// Starts Knot as the primary server of `zone`, in which all names have the address 127.0.0.1.
     pub fn start(zone: &str) -> Self {
         let records = format!("{zone}. 60 A 127.0.0.1\n*.{zone}. 60 A 127.0.0.1\n");
         Self::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), zone, &records)
@@ -52,7 +52,7 @@ impl Knot {
         server
     }
 
-    /// Returns its address for UDP and TCP.
+    /// Returns Knot's address, for both UDP and TCP.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -62,7 +62,7 @@ impl Knot {
         self.folder.path().join("key")
     }
 
-    /// Returns its log.
+    /// Returns Knot's log.
     pub fn log(&self) -> String {
         self.program.log()
     }

@@ -1,7 +1,7 @@
 //! Runs whole servers of the real binary with real clients, and injects faults between them.
 //!
-//! Nothing here shares a parser with the server: external programs connect to it, and [`line_client`] sends
-//! plain lines where no program does what a test needs. A failure panics with the place and the server's log.
+//! Nothing here shares a parser with the server: the clients are external programs, or [`line_client`] if no
+//! program does what a test needs. A failure panics with the source location and the server's log.
 
 pub mod background;
 pub mod binary;

@@ -12,20 +12,20 @@ use std::thread;
 pub enum AtLimit {
     /// The connection is closed.
     Close,
-    /// It stays open, and nothing more arrives.
+    /// The connection stays open, but no more data arrives.
     Stall,
 }
 
 /// A proxy on loopback, which runs until the process ends.
 #[derive(Debug)]
 pub struct LimitedProxy {
-    /// Its port.
+    /// The port at which the proxy listens.
     pub port: u16,
     limited: Arc<AtomicUsize>,
 }
 
 impl LimitedProxy {
-    /// Starts a proxy to this port. Each connection gets `octets` from the server.
+    /// Starts a proxy to this port. Each connection passes on at most `octets` octets from the server.
     pub fn start(to: u16, octets: usize, at_limit: AtLimit) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port on loopback");
         let (port, limited) = (listener.local_addr().expect("bound").port(), Arc::<AtomicUsize>::default());
@@ -38,7 +38,7 @@ impl LimitedProxy {
                     pass(&client, &server, octets);
                     counter.fetch_add(1, Ordering::SeqCst);
                     if at_limit == AtLimit::Close {
-                        // They may be closed already.
+                        // The sockets may be closed already.
                         let _ = (client.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both));
                     }
                 });

@@ -18,7 +18,7 @@ use crate::host::TIMEOUT;
 pub struct LineClient {
     stream: Stream,
     received: Vec<u8>,
-    // Describes what the client waits for. It is printed after a timeout.
+    // Describes what the client waits for. The description is printed after a timeout.
     awaited: String,
 }
 
@@ -82,7 +82,7 @@ impl LineClient {
         self.try_start_tls(authority).expect("a handshake")
     }
 
-    /// Does the TLS handshake with a server that may stop meanwhile.
+    /// Does the TLS handshake. Returns an error if the server stops during the handshake.
     pub fn try_start_tls(self, authority: &Path) -> io::Result<Self> {
         let Stream::Plain(stream) = self.stream else { panic!("TLS is on already") };
         assert!(self.received.is_empty(), "the server spoke before TLS: {}", self.received.escape_ascii());
@@ -131,7 +131,8 @@ impl LineClient {
         }
     }
 
-    /// Reads the next line without its line end, from a server that may stop at any octet.
+    /// Reads the next line without its line end. Returns an error if the server stops before the line is
+    /// complete.
     pub fn try_line(&mut self) -> io::Result<String> {
         loop {
             if let Some(line) = self.take_line() {
@@ -157,7 +158,7 @@ impl LineClient {
         line
     }
 
-    /// Reads lines until one begins with `start`. Returns all of them.
+    /// Reads lines until one begins with `start`. Returns all lines that were read.
     #[track_caller]
     pub fn expect_after(&mut self, start: &str) -> Vec<String> {
         let mut lines = Vec::new();
@@ -200,7 +201,7 @@ impl LineClient {
         self.received.drain(..count).collect()
     }
 
-    /// Reads this many octets, from a server that may stop at any of them.
+    /// Reads this many octets. Returns an error if the server stops before it has sent them all.
     pub fn try_octets(&mut self, count: usize) -> io::Result<Vec<u8>> {
         while self.received.len() < count {
             if self.try_receive()? == 0 {
@@ -210,7 +211,7 @@ impl LineClient {
         Ok(self.received.drain(..count).collect())
     }
 
-    /// Waits until the server closes the connection. Returns what it sent before.
+    /// Waits until the server closes the connection. Returns what the server sent until then.
     #[track_caller]
     pub fn until_closed(&mut self) -> String {
         while self.receive() {}
@@ -220,7 +221,7 @@ impl LineClient {
     /// Closes the sending side of the connection.
     pub fn finish_sending(&mut self) {
         let socket = self.socket();
-        // If the server closed first, the next read shows it.
+        // This fails if the server has closed the connection first, which the next read shows.
         let _ = socket.shutdown(Shutdown::Write);
     }
 

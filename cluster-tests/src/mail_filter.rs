@@ -1,5 +1,5 @@
-//! Real programs that scan mail: rspamd, SpamAssassin's spamd and clamd, each with a minimal configuration,
-//! and a milter.
+//! Real programs that scan mail: a milter, and rspamd, SpamAssassin's spamd and clamd with minimal
+//! configurations.
 
 use std::fs::{self, Permissions};
 use std::net::TcpStream;
@@ -45,7 +45,7 @@ impl MailFilter {
                 control = folder.join("control").display(),
             );
             let mut command = Command::new("rspamd");
-            // Without --insecure it does not run as root.
+            // rspamd refuses to run as root without --insecure.
             command.args(["--no-fork", "--insecure", "--config"]).arg(written(folder, &settings));
             command
         })
@@ -87,7 +87,7 @@ impl MailFilter {
         (number("nspam"), number("nham"))
     }
 
-    /// Starts clamd with a single signature. It scans up to a mebibyte.
+    /// Starts clamd with a single signature. clamd scans messages of up to 1 MiB.
     pub fn clamd() -> Self {
         Self::start(|folder, port| {
             let signature: String = MALWARE.bytes().map(|octet| format!("{octet:02x}")).collect();
@@ -115,7 +115,7 @@ impl MailFilter {
             command.args([script, &port.to_string()]);
             command
         });
-        // After SIGTERM the milter would wait for its open connections.
+        // Stop the milter with SIGKILL, because after SIGTERM it would wait for its open connections.
         filter.stop = Signal::KILL;
         filter
     }
@@ -132,7 +132,7 @@ impl MailFilter {
         filter
     }
 
-    /// Returns where it listens.
+    /// Returns the address at which the filter listens.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }

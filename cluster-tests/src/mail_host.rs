@@ -8,14 +8,14 @@ use crate::host::wait_for;
 /// Address and certificate of the host.
 #[derive(Debug)]
 pub struct MailHost {
-    /// The address on loopback at which it listens.
+    /// The loopback address at which the host listens.
     pub address: Ipv4Addr,
     /// The host's certificate and those of its CAs; `None` if the host offers no TLS.
     pub tls: Option<Certificates>,
 }
 
 impl MailHost {
-    /// Waits until it accepts connections.
+    /// Waits until the host accepts connections.
     pub(crate) fn wait_for(&self, port: u16) {
         wait_for("a mail host", || TcpStream::connect((self.address, port)).ok());
     }

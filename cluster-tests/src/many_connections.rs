@@ -43,8 +43,8 @@ impl Default for ManyConnections {
 
 impl ManyConnections {
     /// Connects `count` times to `port` of 127.0.0.1, from the `sources` in turn. With `is_greeted` each
-    /// connection waits for a greeting. Then it sends the `words` in order, each after the reply to the
-    /// previous one.
+    /// connection waits for a greeting. Each connection then sends the `words` in order, each after the reply
+    /// to the previous one.
     pub fn join(
         &mut self,
         port: u16,
@@ -87,8 +87,8 @@ impl ManyConnections {
         self.streams.is_empty()
     }
 
-    /// Sends these octets on each connection, if the system accepts them at once. Returns the number of
-    /// connections that did.
+    /// Sends these octets on each connection that can take them without blocking. Returns the number of such
+    /// connections.
     pub fn say(&self, octets: &[u8]) -> usize {
         let _entered = self.runtime.enter();
         self.streams.iter().filter(|stream| stream.try_write(octets).is_ok()).count()
@@ -104,7 +104,8 @@ impl ManyConnections {
         });
     }
 
-    /// Waits until the server has closed every connection, although each sends `octets` every second.
+    /// Waits until the server has closed every connection, while each connection keeps sending `octets` every
+    /// second.
     #[track_caller]
     pub fn wait_until_closed(&mut self, octets: &'static [u8], within: Duration) {
         let streams = std::mem::take(&mut self.streams);
@@ -112,7 +113,7 @@ impl ManyConnections {
             let mut watched: JoinSet<()> =
                 streams.into_iter().map(|stream| until_closed(stream, octets)).collect();
             let all = async { while watched.join_next().await.is_some() {} };
-            // The connections that are left are reported below.
+            // A timeout is ignored here, because the check below reports the connections that are still open.
             let _ = tokio::time::timeout(within, all).await;
             watched.len()
         });

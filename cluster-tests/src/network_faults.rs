@@ -21,9 +21,9 @@ struct Inner {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Index of the node that each process runs.
+    /// For each process id, the index of the node that the process runs.
     processes: BTreeMap<u32, usize>,
-    /// Faults from one node to another.
+    /// Current faults, by the indexes of the sending and the receiving node.
     troubles: BTreeMap<(usize, usize), LinkFault>,
     open: Vec<Open>,
     opened: u64,
@@ -34,7 +34,7 @@ struct State {
 pub enum LinkFault {
     /// Nothing arrives, and no error is reported.
     Cut,
-    /// Data arrives later by this time.
+    /// Data is delayed by this time.
     Slow(Duration),
 }
 
@@ -76,7 +76,7 @@ impl Network {
         self.lock().troubles.insert((from, to), trouble);
     }
 
-    /// Removes all faults. Data that was held back arrives.
+    /// Removes all faults. Data that the proxies have held back is then delivered.
     pub fn heal(&self) {
         self.lock().troubles.clear();
         self.0.changed.notify_all();
@@ -131,12 +131,12 @@ impl Network {
                 break;
             }
         }
-        // Either may be closed already.
+        // Either stream may be closed already.
         let _ = source.shutdown(Shutdown::Both);
         let _ = sink.shutdown(Shutdown::Both);
     }
 
-    /// Returns once data may pass in this direction.
+    /// Blocks until data may pass in this direction.
     fn pass(&self, from: u32, to: usize, is_back: bool) {
         let trouble = |state: &State| {
             let from = *state.processes.get(&from)?;

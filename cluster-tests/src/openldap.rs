@@ -16,7 +16,7 @@ use crate::programs::run;
 pub const BASE: &str = "dc=example,dc=test";
 /// DN that is allowed to search.
 pub const READER: &str = "cn=reader,dc=example,dc=test";
-/// Its password.
+/// Password of [`READER`].
 pub const READER_PASSWORD: &str = "reader word";
 
 /// The LDAP server. Dropping it stops it.
@@ -30,7 +30,8 @@ pub struct OpenLdap {
 }
 
 impl OpenLdap {
-    /// Starts it with the entry `uid=LOCAL,ou=people,dc=example,dc=test`, which has this address and password.
+    /// Starts the server with the entry `uid=LOCAL,ou=people,dc=example,dc=test`, which has this address and
+    /// password.
     pub fn start(address: &str, password: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let certificates = certificates::generate(folder.path(), &["localhost"]);
@@ -43,12 +44,12 @@ impl OpenLdap {
         server
     }
 
-    /// Returns its URL for connections that begin without TLS.
+    /// Returns the server's URL for connections that begin without TLS.
     pub fn url(&self) -> String {
         format!("ldap://localhost:{}", self.port)
     }
 
-    /// Returns its URL for connections with TLS.
+    /// Returns the server's URL for connections with TLS.
     pub fn tls_url(&self) -> String {
         format!("ldaps://localhost:{}", self.tls_port)
     }
@@ -58,12 +59,12 @@ impl OpenLdap {
         &self.authority
     }
 
-    /// Stops it, as if it had lost power.
+    /// Kills the server, as if it had lost power.
     pub fn kill(&mut self) {
         self.program.kill();
     }
 
-    /// Starts it again.
+    /// Starts the server again.
     pub fn restart(&mut self) {
         self.program = start(self.folder.path(), self.port, self.tls_port);
         self.wait();

@@ -12,22 +12,22 @@ use crate::certificates;
 use crate::host::{free_port, wait_for};
 use crate::programs::{Run, run};
 
-/// Key id and key (in base64url) of the only customer, for [`PebbleOptions::needs_account`].
+/// Key id and key (in base64url) of the only external account, for [`PebbleOptions::needs_account`].
 pub const ACCOUNT: (&str, &str) =
     ("kid-1", "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W");
 
 /// Options of the authority.
 #[derive(Debug, Clone, Copy)]
 pub struct PebbleOptions {
-    /// Port that it uses in place of 80.
+    /// Port that Pebble uses for validation in place of 80.
     pub http_port: u16,
-    /// Port that it uses in place of 443.
+    /// Port that Pebble uses for validation in place of 443.
     pub tls_port: u16,
-    /// Name server that it asks.
+    /// Name server that Pebble queries.
     pub name_server: SocketAddr,
     /// Lifetime of certificates.
     pub lifetime_seconds: u64,
-    /// Whether only customers may create accounts (external account binding).
+    /// Whether creating an account requires external account binding.
     pub needs_account: bool,
 }
 
@@ -41,7 +41,7 @@ pub struct Pebble {
 }
 
 impl Pebble {
-    /// Starts it, and waits until it answers.
+    /// Starts Pebble, and waits until it answers.
     pub fn start(options: &PebbleOptions) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let files = certificates::generate(folder.path(), &["localhost", "127.0.0.1"]);
@@ -75,15 +75,15 @@ impl Pebble {
         format!("directory = \"https://localhost:{port}/dir\"\nauthority = {authority:?}\n")
     }
 
-    /// Returns a file with the root of the certificates that Pebble issues. Pebble creates a new root at each
-    /// start.
+    /// Returns a file with the root certificate of the chains that Pebble issues. Pebble creates a new root
+    /// at each start.
     pub fn root(&self) -> PathBuf {
         let path = self.folder.path().join("root.pem");
         fs::write(&path, self.get("/roots/0").succeeded().stdout).expect("a writable folder");
         path
     }
 
-    /// Returns its log.
+    /// Returns Pebble's log.
     pub fn log(&self) -> String {
         self.program.log()
     }

@@ -1,4 +1,4 @@
-//! The web server of a domain that publishes its MTA-STS policy: `openssl s_server`.
+//! The web server at which a domain publishes its MTA-STS policy. It is run by `openssl s_server`.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};

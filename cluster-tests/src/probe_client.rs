@@ -1,5 +1,5 @@
-//! An ordinary client that measures the server's response times while something else loads it. It delivers a
-//! message, logs in over TLS, opens INBOX, fetches the message and logs out, again and again.
+//! An ordinary client that measures the server's response times while the server is under load. The client
+//! delivers a message, logs in over TLS, opens INBOX, fetches the message and logs out, again and again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use crate::line_client::LineClient;
 use crate::server::{PASSWORD, Service, TestServer, address};
 
-/// Longest time that a response may take. This is far more than usual: two cores are shared with the attack,
-/// with other tests, and perhaps with a compiler.
+/// Longest time that a response may take. The limit is far above the usual time, because the server shares
+/// two cores with the attack, with other tests, and perhaps with a compiler.
 pub const SERVED_WITHIN: Duration = Duration::from_secs(20);
 
 /// Measurements of a client.
@@ -58,7 +58,8 @@ impl ProbeClient {
         Self { stop, thread }
     }
 
-    /// Stops after the current round; there is at least one. Panics if a response took too long.
+    /// Stops the client after its current round. The client always completes at least one round. Panics if a
+    /// response took too long.
     #[track_caller]
     pub fn stop(self) -> Served {
         self.stop.store(true, Ordering::Relaxed);

@@ -9,22 +9,22 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 pub struct Process(pub u32);
 
 impl Process {
-    /// Returns its resident memory in octets.
+    /// Returns the process's resident memory in octets.
     pub fn resident_octets(self) -> u64 {
         self.status("VmRSS:")
     }
 
-    /// Returns its peak resident memory in octets.
+    /// Returns the process's peak resident memory in octets.
     pub fn peak_octets(self) -> u64 {
         self.status("VmHWM:")
     }
 
-    /// Sets its peak resident memory to the current one (`clear_refs` in proc(5)).
+    /// Resets the process's peak resident memory to its current resident memory (`clear_refs` in proc(5)).
     pub fn reset_peak(self) -> std::io::Result<()> {
         fs::write(format!("/proc/{}/clear_refs", self.0), "5")
     }
 
-    /// Returns the number of its open file descriptors.
+    /// Returns the number of file descriptors that the process has open.
     pub fn descriptors(self) -> usize {
         fs::read_dir(format!("/proc/{}/fd", self.0)).expect("a running process").count()
     }
@@ -37,7 +37,8 @@ impl Process {
     }
 }
 
-/// Raises this process's limit of open files to the hard limit: some tests open thousands of connections.
+/// Raises this process's limit of open files to the hard limit, because some tests open thousands of
+/// connections.
 pub fn raise_descriptors() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {

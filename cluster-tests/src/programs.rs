@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-/// Longest run of any program, including the two-way synchronisation of a thousand messages.
+/// Time limit for any program. It is long enough for the two-way synchronisation of a thousand messages.
 const DEADLINE: Duration = Duration::from_secs(240);
 
 /// Result of a program.
@@ -13,9 +13,9 @@ const DEADLINE: Duration = Duration::from_secs(240);
 pub struct Run {
     /// Exit status.
     pub status: ExitStatus,
-    /// Everything that it wrote to standard output.
+    /// Everything that the program wrote to standard output.
     pub stdout: String,
-    /// Everything that it wrote to standard error.
+    /// Everything that the program wrote to standard error.
     pub stderr: String,
 }
 
@@ -45,13 +45,14 @@ impl Run {
         self
     }
 
-    /// Returns both outputs together, for messages that may be in either.
+    /// Returns standard output and standard error together, for checks of a message that may appear in
+    /// either.
     pub fn all(&self) -> String {
         format!("{}{}", self.stdout, self.stderr)
     }
 }
 
-/// Runs `command` with `input` as its standard input, and waits for its end.
+/// Runs `command` with `input` as its standard input, and waits until it exits.
 #[track_caller]
 pub fn run_with(command: &mut Command, input: &[u8]) -> Run {
     run_within(command, input, DEADLINE)
@@ -66,7 +67,7 @@ pub fn run_within(command: &mut Command, input: &[u8], limit: Duration) -> Run {
     command.stdin(Stdio::piped()).stdout(create(&stdout)).stderr(create(&stderr));
     let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let mut stdin = child.stdin.take().expect("a pipe");
-    // A program that exits without reading its input is judged by its exit status.
+    // Writing fails if the program exits without reading its input. Only its exit status matters then.
     let _ = stdin.write_all(input);
     drop(stdin);
     let deadline = Instant::now() + limit;
@@ -84,7 +85,7 @@ pub fn run_within(command: &mut Command, input: &[u8], limit: Duration) -> Run {
     Run { status, stdout: text(&stdout), stderr: text(&stderr) }
 }
 
-/// Runs `command` without input, and waits for its end.
+/// Runs `command` without input, and waits until it exits.
 #[track_caller]
 pub fn run(command: &mut Command) -> Run {
     run_with(command, b"")

@@ -1,5 +1,6 @@
-//! A relay host: Debian's Postfix in a folder of its own, which forwards mail of clients that log in. Its passwords
-//! are in a Cyrus `sasldb`. It can also be several mail hosts of other domains.
+//! A relay host: Debian's Postfix in a folder of its own. Postfix forwards the mail of clients that log in,
+//! and keeps their passwords in a Cyrus `sasldb`. This module can also run Postfix as the mail hosts of other
+//! domains.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,11 +18,11 @@ use crate::mail_host::MailHost;
 use crate::programs::{run, run_with};
 use crate::test_env::print_uncaptured;
 
-/// Its host name, the only one in its certificate.
+/// Host name of the relay host. It is the only name in the host's certificate.
 pub const RELAY_NAME: &str = "relay.test";
 /// Login name of the only account.
 pub const LOGIN: &str = "sterna";
-/// Password of that account.
+/// Password of the account [`LOGIN`].
 pub const PASSWORD: &str = "relay word";
 
 /// A running Postfix. Dropping it stops it.
@@ -31,7 +32,7 @@ pub struct RelayHost {
     certificates: Certificates,
     /// Port with STARTTLS.
     pub starttls_port: u16,
-    /// Port with TLS from the start.
+    /// Port with implicit TLS.
     pub implicit_port: u16,
     /// Port without TLS.
     pub plain_port: u16,
@@ -44,14 +45,16 @@ impl RelayHost {
         Self::start_with(next_port, "", "", None)
     }
 
-    /// Starts it as another server that sends mail to the MX at `first_port`, and to the one at `second_port` if the
-    /// first does not accept a message. It accepts mail from loopback without login, and retries after seconds.
+    /// Starts Postfix as an outside mail server. It sends mail to the MX at `first_port`, or to the MX at
+    /// `second_port` if the first MX does not accept a message. It accepts mail from loopback without a
+    /// login, and retries deliveries within seconds.
     pub fn start_sender(first_port: u16, second_port: u16) -> Option<Self> {
         let fallback = format!("smtp_fallback_relay = [127.0.0.1]:{second_port}\n");
         Self::start_with(first_port, &(SENDER.to_owned() + &fallback), "", None)
     }
 
-    /// Starts it as these mail hosts, which listen at `port` and forward all mail to `next_port` on 127.0.0.1.
+    /// Starts Postfix as these mail hosts, which listen at `port` and forward all mail to `next_port` on
+    /// 127.0.0.1.
     pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Option<Self> {
         let service = |host: &MailHost| {
             let tls = match &host.tls {
@@ -70,20 +73,22 @@ impl RelayHost {
         Some(relay)
     }
 
-    /// Starts it as a server that accepts mail from loopback and sends it to the hosts of these domains, which listen at
-    /// `port`. Its limits do not slow it down.
+    /// Starts Postfix as a server that accepts mail from loopback and sends the mail to the hosts of these
+    /// domains, which listen at `port`. Postfix's own limits are raised so that they do not slow down
+    /// delivery.
     pub fn start_router(routes: &[(String, Ipv4Addr)], port: u16) -> Option<Self> {
         let routes = routes.iter().map(|(domain, host)| format!("{{{domain}=smtp:[{host}]:{port}}}"));
         let routes = routes.collect::<Vec<_>>().join(", ");
         Self::start_with(port, &format!("{SENDER}{FAST}transport_maps = inline:{{{routes}}}\n"), "", None)
     }
 
-    /// As [`Self::start_sender`], but it finds the servers by the MX records of each domain, at port 53 of this name server.
+    /// As [`Self::start_sender`], but Postfix finds the servers by each domain's MX records. It queries this
+    /// name server at port 53.
     pub fn start_sender_with_dns(name_server: Ipv4Addr) -> Option<Self> {
         Self::start_with(25, &(SENDER.to_owned() + BY_MX_RECORDS), "", Some(name_server))
     }
 
-    /// `services` are further lines of its `master.cf`.
+    /// Starts Postfix. `services` are additional lines for its `master.cf`.
     fn start_with(
         next_port: u16,
         settings: &str,
@@ -94,7 +99,7 @@ impl RelayHost {
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");
-        // Its processes run as the user `postfix`.
+        // Postfix's processes run as the user `postfix`, which must be able to enter the folder.
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
         let certificates = certificates::generate(folder.path(), &[RELAY_NAME]);
         let relay = Self {
@@ -130,7 +135,7 @@ impl RelayHost {
         &self.certificates.authority
     }
 
-    /// Returns the path of its own certificate.
+    /// Returns the path of the relay host's own certificate.
     pub fn certificate(&self) -> &Path {
         &self.certificates.certificate
     }
@@ -155,7 +160,7 @@ impl RelayHost {
         for name in ["etc", "etc/sasl", "spool", "data"] {
             fs::create_dir(self.path(name)).expect("a writable folder");
         }
-        // The package postfix creates this user.
+        // Debian's package `postfix` creates the user `postfix`.
         run(Command::new("chown").arg("postfix").arg(self.path("data"))).succeeded();
         let folder = self.folder.path().display();
         let sasl = format!(
@@ -196,10 +201,10 @@ fn without_repetitions(settings: &str) -> String {
 
 impl Drop for RelayHost {
     fn drop(&mut self) {
-        // `postfix stop` writes to the log first, and could block there.
+        // Kill the processes directly, because `postfix stop` writes to the log first and could block there.
         let pid = fs::read_to_string(self.path("spool/pid/master.pid")).unwrap_or_default();
         if let Some(group) = pid.trim().parse().ok().and_then(Pid::from_raw) {
-            // It may have ended by itself.
+            // Postfix may have exited already.
             let _ = kill_process_group(group, Signal::KILL);
         }
         if std::thread::panicking() {
@@ -264,8 +269,8 @@ smtpd_client_connection_rate_limit = 0
 anvil_status_update_time = 3600s
 ";
 
-/// Settings with which Postfix waits less than usual for a region that does not answer, and tries the next
-/// server meanwhile.
+/// Settings that shorten Postfix's timeouts, so that it soon tries the next server if a region does not
+/// answer.
 const BY_MX_RECORDS: &str = "\
 default_transport = smtp
 smtp_host_lookup = dns

@@ -29,23 +29,23 @@ pub enum Service {
     Mx,
     /// SMTP with STARTTLS, port 587.
     Submission,
-    /// SMTP under TLS, port 465.
+    /// SMTP with implicit TLS, port 465.
     Submissions,
     /// LMTP.
     Lmtp,
     /// IMAP with STARTTLS, port 143.
     Imap,
-    /// IMAP under TLS, port 993.
+    /// IMAP with implicit TLS, port 993.
     Imaps,
     /// POP3 with STLS, port 110.
     Pop3,
-    /// POP3 under TLS, port 995.
+    /// POP3 with implicit TLS, port 995.
     Pop3s,
     /// ManageSieve, port 4190.
     ManageSieve,
-    /// The admin API and health.
+    /// The admin API and health checks.
     Http,
-    /// Health, without the admin API.
+    /// Health checks, without the admin API.
     Monitoring,
 }
 
@@ -84,7 +84,7 @@ pub struct Options {
     pub cluster: String,
     /// Additional sections of the configuration.
     pub settings: String,
-    /// Leaves the certificate of the test authority out of the configuration.
+    /// Whether to leave the server certificate that the test CA has issued out of the configuration.
     pub without_certificate: bool,
     /// Data folder; a temporary one by default.
     pub data: Option<PathBuf>,
@@ -94,12 +94,12 @@ pub struct Options {
     pub open_files: Option<(u32, u32)>,
     /// The `sterna` binary; the one of this workspace by default.
     pub binary: Option<PathBuf>,
-    /// Address of the [`Host`](crate::virtual_network::Host) that the server runs on. Other hosts reach it there, at port
-    /// 25 for SMTP and 993 for IMAP.
+    /// Address of the [`Host`](crate::virtual_network::Host) that the server runs on. Other hosts reach the
+    /// server at this address, on port 25 for SMTP and 993 for IMAP.
     pub address: Option<Ipv4Addr>,
 }
 
-/// A running server. Dropping it kills it, and prints its log if the test failed.
+/// A running server. Dropping this value kills the server, and prints its log if the test failed.
 #[derive(Debug)]
 pub struct TestServer {
     folder: TempDir,
@@ -154,7 +154,7 @@ impl TestServer {
         &self.certificates.authority
     }
 
-    /// Returns the path of its certificate.
+    /// Returns the path of the server's certificate.
     pub fn certificate(&self) -> &Path {
         &self.certificates.certificate
     }
@@ -166,7 +166,7 @@ impl TestServer {
         run_with(&mut self.command(&arguments), format!("{PASSWORD}\n").as_bytes()).succeeded();
     }
 
-    /// Runs a `sterna` command for this server; it must succeed.
+    /// Runs a `sterna` command for this server. Panics unless the command succeeds.
     #[track_caller]
     pub fn cli(&self, arguments: &[&str]) -> Run {
         programs::run(&mut self.command(arguments)).succeeded()
@@ -184,7 +184,7 @@ impl TestServer {
         &self.binary
     }
 
-    /// Replaces the binary, for the next start and for commands.
+    /// Sets the binary that the next start and all further commands use.
     pub fn install(&mut self, binary: &Path) {
         self.binary = binary.to_owned();
     }
@@ -206,7 +206,7 @@ impl TestServer {
         self.signal(Signal::HUP);
     }
 
-    /// Suspends the process until [`Self::resume`] (SIGSTOP). It cannot exit meanwhile.
+    /// Suspends the process until [`Self::resume`] (SIGSTOP). The process cannot exit while it is suspended.
     pub fn pause(&self) {
         self.signal(Signal::STOP);
     }
@@ -233,7 +233,7 @@ impl TestServer {
         self.await_ready();
     }
 
-    /// Starts its process without waiting.
+    /// Starts the server's process, and does not wait until it is ready.
     pub fn launch(&mut self) {
         assert!(self.child.is_none(), "it runs already");
         let log = OpenOptions::new().create(true).append(true).open(self.log_path()).expect("a log");
@@ -250,7 +250,7 @@ impl TestServer {
         self.child = Some(command.spawn().expect("the binary runs"));
     }
 
-    /// Waits until it is ready.
+    /// Waits until the server is ready.
     pub fn await_ready(&mut self) {
         wait_for("the server", || {
             let child = self.child.as_mut().expect("just started");
@@ -261,7 +261,7 @@ impl TestServer {
         });
     }
 
-    /// Whether `/health/ready` reports that it is ready.
+    /// Returns whether `/health/ready` reports that the server is ready.
     pub fn is_ready(&self) -> bool {
         self.get(Service::Http, "/health/ready").is_some_and(|(status, _)| status == 200)
     }
@@ -283,8 +283,8 @@ impl TestServer {
         Some((status, body.to_owned()))
     }
 
-    /// Lets `sterna doctor` connect to this server's ports, and trust its certificate. Changes the configuration, which
-    /// must have no section `[public]`.
+    /// Changes the configuration so that `sterna doctor` connects to this server's ports and trusts its
+    /// certificate. The configuration must not have a section `[public]` yet.
     pub fn direct_doctor_here(&self) {
         let text = fs::read_to_string(self.configuration()).expect("written by us");
         let text = text
@@ -349,7 +349,7 @@ impl TestServer {
         text += "[pop3]\n";
         text += &(listen("pop3", Service::Pop3) + &listen("pop3s", Service::Pop3s));
         text += &format!("[http]\n{}", listen("listen", Service::Http));
-        // A binary in the options belongs to an earlier release, which may not know these sections.
+        // If the options name a binary, it belongs to an earlier release, which may not know these sections.
         if options.binary.is_none() {
             text += &format!("[managesieve]\n{}", listen("listen", Service::ManageSieve));
             text += &format!("[monitoring]\n{}", listen("listen", Service::Monitoring));
@@ -370,7 +370,7 @@ impl TestServer {
 impl Drop for TestServer {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // It may have exited by itself.
+            // The server may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -1,5 +1,5 @@
 //! A signed root zone. Knot DNS signs it, and unbound is the validating resolver, as on the machine of a mail
-//! server. Neither queries any other server.
+//! server. Neither program queries any other server.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -11,7 +11,7 @@ use crate::background::Background;
 use crate::host::{free_port, wait_for};
 use crate::programs::run;
 
-/// Both servers, on loopback. Dropping it stops them.
+/// Knot DNS and unbound, on loopback. Dropping this value stops both.
 #[derive(Debug)]
 pub struct SignedDns {
     _programs: [Background; 2],
@@ -20,7 +20,7 @@ pub struct SignedDns {
 }
 
 impl SignedDns {
-    /// Serves these records, in the form of a zone file. All other names do not exist.
+    /// Serves these records, in the form of a zone file. No other names exist.
     pub fn start(records: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let (path, signer, port) = (folder.path(), free_port(), free_port());

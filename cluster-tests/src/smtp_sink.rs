@@ -57,7 +57,7 @@ impl Sink {
         sink
     }
 
-    /// Returns the messages accepted so far, complete ones only, in no order.
+    /// Returns the messages that the server has accepted completely so far, in no particular order.
     pub fn each_message(&self) -> impl Iterator<Item = String> {
         let files = fs::read_dir(self.folder.path()).expect("the folder");
         files
@@ -84,7 +84,7 @@ impl Sink {
 
 impl Drop for Sink {
     fn drop(&mut self) {
-        // It may have exited by itself.
+        // `smtp-sink` may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

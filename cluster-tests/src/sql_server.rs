@@ -1,4 +1,5 @@
-//! PostgreSQL and MariaDB on loopback, with TLS, the database `mail`, and a user that may only read it.
+//! PostgreSQL and MariaDB on loopback, with TLS. Each has the database `mail`, and a user that may only read
+//! that database.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, chown};
@@ -13,12 +14,12 @@ use crate::certificates::{self, Certificates};
 use crate::host::{free_port, wait_for};
 use crate::programs::{run, run_with};
 
-/// Name of the user.
+/// Name of the user that may only read.
 pub const READER: &str = "reader";
-/// Its password.
+/// Password of [`READER`].
 pub const READER_PASSWORD: &str = "reader word";
 
-/// The user and group `nobody`: PostgreSQL does not run as root.
+/// Id of the user and group `nobody`. It is needed because PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65_534;
 
 /// Which server runs.
@@ -41,7 +42,7 @@ pub struct SqlServer {
 }
 
 impl SqlServer {
-    /// Creates its data, and starts it.
+    /// Initializes the server's data folder, and starts the server.
     pub fn start(product: Product) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let files = certificates::generate(folder.path(), &["localhost"]);
@@ -61,7 +62,7 @@ impl SqlServer {
         server
     }
 
-    /// Returns the URL of the database, with this name of the host.
+    /// Returns the URL of the database, with `host` as the host name.
     pub fn url(&self, host: &str) -> String {
         let scheme = if self.product == Product::PostgreSql { "postgresql" } else { "mysql" };
         format!("{scheme}://{host}:{}/mail", self.port)
@@ -77,7 +78,7 @@ impl SqlServer {
         run_with(&mut self.client("mail"), statements.as_bytes()).succeeded();
     }
 
-    /// Starts it after [`Self::stop`].
+    /// Starts the server again after [`Self::stop`].
     pub fn run(&mut self) {
         let (folder, Certificates { certificate, key, .. }) = (self.folder.path(), &self.files);
         let (mut command, ready);
@@ -100,7 +101,7 @@ impl SqlServer {
         wait_for("the SQL server", || program.log().contains(ready).then_some(()));
     }
 
-    /// Stops it, and closes its connections.
+    /// Stops the server, which closes its connections.
     pub fn stop(&mut self) {
         let Some(program) = self.program.take() else { return };
         if self.product == Product::PostgreSql {

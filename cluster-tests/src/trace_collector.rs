@@ -21,7 +21,7 @@ pub struct TraceCollector {
 }
 
 impl TraceCollector {
-    /// Starts it on a free port.
+    /// Starts the collector on a free port.
     pub fn start() -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         let port = listener.local_addr().expect("bound").port();
@@ -40,7 +40,7 @@ impl TraceCollector {
         Self { port, spans }
     }
 
-    /// Returns its endpoint, as it is configured.
+    /// Returns the collector's endpoint, in the form that Sterna's configuration expects.
     pub fn endpoint(&self) -> String {
         format!("http://127.0.0.1:{}", self.port)
     }

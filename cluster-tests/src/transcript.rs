@@ -2,8 +2,8 @@
 //!
 //! `@connect <service> [tls]` opens a connection, `@tls` does the TLS handshake on an open one. Consecutive
 //! `C:` lines are sent in one piece. `S:` lines are matched one by one, where `*` matches any text; `S: ...`
-//! matches any number of lines before the next one. `{plain:a:b}` is the base64 form of NUL a NUL b,
-//! `{base64:a}` that of a; `#` is a comment.
+//! matches any number of lines up to the line that matches the next `S:` pattern. `{plain:a:b}` stands for
+//! `NUL a NUL b` in base64, and `{base64:a}` for `a` in base64. `#` begins a comment.
 
 use std::fs;
 use std::path::Path;
@@ -41,7 +41,7 @@ struct Stage<'s> {
     server: &'s TestServer,
     wire: Option<LineClient>,
     to_send: Vec<u8>,
-    // The last pattern was `...`.
+    // Whether the last pattern was `...`.
     skip: bool,
 }
 

@@ -62,14 +62,14 @@ impl WebProgram {
         Self { _program: program, _folder: folder, port }
     }
 
-    /// Returns its URL.
+    /// Returns the program's URL.
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}/", self.port)
     }
 }
 
-/// Creates the database, and the settings that the container image in `helm/compose-webmail.yaml` generates
-/// by itself.
+/// Creates Roundcube's database, and writes the settings that the container image in
+/// `helm/compose-webmail.yaml` would generate by itself.
 fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
     let (database, configuration) = (folder.join("database"), folder.join("config"));
     let schema = format!(

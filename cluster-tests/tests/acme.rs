@@ -16,7 +16,8 @@ use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServ
 
 /// One day is long enough for tests that do not renew the certificate.
 const LIFETIME_SECONDS: u64 = 24 * 60 * 60;
-/// Timeout for a certificate to reach all nodes. They read the stored certificates at least every minute.
+/// Timeout for a certificate to reach all nodes. The nodes read the stored certificates at least every
+/// minute.
 const SPREAD: Duration = Duration::from_secs(90);
 
 fn authority(name_server: SocketAddr) -> PebbleOptions {
@@ -35,8 +36,8 @@ fn name_server() -> NameServer {
     names
 }
 
-/// Connects with OpenSSL, which requests `name` and checks the certificate against that name and `root`. It
-/// does not check the validity period, because some tests use short-lived certificates.
+/// Connects with OpenSSL, which requests `name` and checks the certificate against that name and `root`.
+/// OpenSSL does not check the validity period, because some tests use short-lived certificates.
 fn connect(server: &TestServer, service: Service, name: &str, root: &Path) -> Run {
     let mut client = Command::new("openssl");
     client.args(["s_client", "-verify_return_error", "-no_check_time", "-servername", name]);
@@ -47,7 +48,8 @@ fn connect(server: &TestServer, service: Service, name: &str, root: &Path) -> Ru
     run(client.arg("-connect").arg(format!("127.0.0.1:{}", server.port(service))))
 }
 
-/// Waits until the server has a certificate from the authority, and returns what OpenSSL says of it.
+/// Waits until the server has a certificate from the authority, and returns OpenSSL's description of that
+/// certificate.
 fn wait_for_certificate(server: &TestServer, name: &str, root: &Path) -> String {
     wait_within(SPREAD, "a certificate from the authority", || {
         let client = connect(server, Service::Imaps, name, root);
@@ -103,7 +105,7 @@ fn cluster_shares_certificate_and_challenges() {
     };
     let cluster = TestCluster::start_each(&[], options);
 
-    // The first order has failed, because the last node was not running yet. SIGHUP triggers another one.
+    // The first order has failed, because the last node was not running yet. SIGHUP triggers another order.
     let root = pebble.root();
     cluster.nodes[0].reload();
     for node in &cluster.nodes {

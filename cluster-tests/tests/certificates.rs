@@ -13,7 +13,7 @@ use sterna_cluster_tests::server::{HOST_NAME, Options, Service, TestServer};
 /// Timeout for a renewal. The server reads its certificates every minute.
 const RENEWAL: Duration = Duration::from_secs(150);
 
-/// Connects with OpenSSL, which requests `name` and checks the certificate against it and `authority`.
+/// Connects with OpenSSL, which requests `name` and checks the certificate against that name and `authority`.
 fn connect(server: &TestServer, name: &str, authority: &Path) -> Run {
     let mut client = Command::new("openssl");
     client.args([
@@ -57,7 +57,7 @@ fn renewed_certificates_are_used_without_restart() {
     let other = connect(&server, "example.com", server.authority()).failed();
     assert!(other.all().contains("hostname mismatch"), "{}", other.all());
 
-    // One certificate is renewed, the other one gets a key that does not match.
+    // One certificate is renewed. The other certificate gets a key that does not match it.
     let renewed = certificates(folder.path(), "renewed", &[HOST_NAME]);
     let default = server.authority().with_file_name("certificate.pem");
     fs::copy(&renewed.key, key).expect("a writable folder");

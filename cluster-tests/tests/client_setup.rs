@@ -1,4 +1,4 @@
-//! Mail programs find their settings by HTTPS, and log in with them.
+//! Mail programs find their settings by HTTPS, and log in with these settings.
 
 use std::fs;
 

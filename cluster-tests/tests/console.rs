@@ -17,10 +17,10 @@ use crate::support::mail;
 const DESKTOP: View = View { width: 1280, height: 800, is_dark: false };
 const PHONE: View = View { width: 390, height: 844, is_dark: true };
 
-/// Name of an account that would run a script if the console treated it as markup.
+/// An account name that would run a script if the console treated the name as markup.
 const MARKUP: &str = "<img src=x onerror=alert(1)>";
 
-/// Lists what is wrong with a page on a narrow screen, or for screen readers.
+/// A script that lists the problems of a page on a narrow screen and for screen readers.
 const FAULTS: &str = "const all = (selector) => [...document.querySelectorAll(selector)];
     const ids = all('[id]').map((one) => one.id);
     const fields = all('input:not([hidden]), select, textarea');
@@ -53,14 +53,15 @@ fn inspect(browser: &Browser, page: &str) {
     browser.set_view(DESKTOP);
 }
 
-/// Waits until the browser has drawn this many QR codes, which shows that the content security policy allows
-/// these images.
+/// Waits until the browser has drawn this many QR codes. This also shows that the content security policy
+/// allows these images.
 fn await_qr_codes(browser: &Browser, count: usize) {
     let script = "return [...document.querySelectorAll('img[alt=\"QR code\"]')].filter((one) => one.naturalWidth).length";
     wait_for("QR codes", || (browser.run(script) == count).then_some(()));
 }
 
-/// Sets up a phone and ends sessions on bob's page, after a login by IMAP.
+/// Checks the set-up of a phone and the ending of sessions on bob's page. Bob must have logged in by IMAP
+/// before.
 fn check_devices(server: &TestServer, browser: &Browser) {
     await_qr_codes(browser, 1);
     let link = format!("https://{HOST_NAME}/email.mobileconfig?email=bob%40{DOMAIN}&signed=yes");
@@ -174,7 +175,8 @@ fn check_accounts(server: &TestServer, browser: &Browser) {
     inspect(browser, "changes");
 }
 
-/// The mail server of `far.test` refuses connections.
+/// Checks the queue page. Mail to `far.test` stays in the queue, because that domain's server refuses
+/// connections.
 fn check_queue(server: &TestServer, browser: &Browser) {
     mail::submit(server, "ann", &["eve@far.test"], "Subject: late\r\n\r\nHello.\r\n");
     let has_failed = || server.cli(&["queue", "list", "--json"]).stdout.contains("\"status\"");

@@ -28,7 +28,7 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
     let options = Options {
         name_server: Some(names.address()),
         outbound_port: Some(port),
-        // The section [outbound] comes last in the configuration, so this line is added to it.
+        // The section [outbound] comes last in the configuration, so this line becomes part of that section.
         settings: "dane = true\n".to_owned(),
         ..Options::default()
     };

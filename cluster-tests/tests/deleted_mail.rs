@@ -82,7 +82,8 @@ fn legal_hold_keeps_account_and_its_deleted_mail() {
     }
     server.cli(&["account", "show", &address("adam")]);
 
-    // The second export must find a message with a lower UID than the message of the first export.
+    // The message with UID 2 is deleted and exported first. The second export must still find the message
+    // with the lower UID.
     let folder = tempfile::tempdir().expect("a folder");
     let export = ["export", &ann, folder.path().to_str().expect("UTF-8"), "--deleted"];
     let mut wire = mail::log_in(&server, "ann");

@@ -8,7 +8,7 @@ use sterna_cluster_tests::host::TIMEOUT;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::{binary, host};
 
-/// The demo, killed if the test fails.
+/// The running demo. It is killed if the test fails.
 struct Demo {
     child: Child,
     keys: ChildStdin,
@@ -54,7 +54,7 @@ impl Demo {
 
 impl Drop for Demo {
     fn drop(&mut self) {
-        // It has exited already, unless the test failed.
+        // The demo has exited already, unless the test failed.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -92,7 +92,7 @@ fn demo_message_survives_server_kill() {
 #[test]
 fn demo_stops_on_ctrl_c_from_pipe() {
     let mut demo = Demo::start(&[]);
-    // Keys are read once the demo has printed everything. Another key before Ctrl-C changes nothing.
+    // The demo reads keys only after it has printed everything. It ignores an unknown key before Ctrl-C.
     demo.keys.write_all(b"x\x03").expect("a pipe");
     demo.ends();
     assert!(demo.shown.iter().any(|line| line.contains("Ready in")), "{:?}", demo.shown);
@@ -115,7 +115,7 @@ fn cluster_demo_survives_loss_of_any_node() {
     demo.ends();
 }
 
-/// Runs the command that sends a message, which spans several lines.
+/// Runs the demo's printed command that sends a message. That command spans several lines.
 fn paste_the_first(lines: &[String]) {
     let start = lines.iter().position(|line| line.contains("printf")).expect("a command to paste");
     let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("its end");

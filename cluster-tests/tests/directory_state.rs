@@ -1,4 +1,4 @@
-//! `sterna apply`: the directory follows files under version control.
+//! `sterna apply`: makes the directory of domains and accounts match files under version control.
 
 use std::fs;
 

@@ -14,7 +14,7 @@ use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
 
-/// Runs a command with `--json`, whatever its exit status.
+/// Runs a command with `--json`, and returns its output whatever its exit status is.
 fn json(server: &TestServer, arguments: &[&str]) -> Value {
     let output = run(server.command(arguments).arg("--json"));
     serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{}", output.all()))
@@ -124,7 +124,7 @@ fn listed_address_is_problem_until_accepted() {
     assert!(refused(&server, &["doctor", "--accept", "0"]).contains("no finding has the id 0"));
 }
 
-/// Records that Sterna did not create, and an outdated one that it did.
+/// A zone with records that Sterna did not create, and with one outdated record that Sterna did create.
 const ZONE: &str = "@ 300 TXT \"site-verification=1\"\n@ 300 TXT \"v=spf1 mx -all\"\n@ 60 MX 30 old.example.\n\
     _dmarc 60 TXT \"v=DMARC1; p=reject\"\n_smtp._tls 60 CNAME reports.example.\n\
     _imap._tcp 60 SRV 0 0 0 .\n_pop3s._tcp 60 SRV 0 1 1995 mx\n* 60 TXT \"v=spf1 ~all\"\n";
@@ -243,7 +243,8 @@ fn doctor_connects_as_servers_and_programs_do() {
     let [mx, imaps, submissions] =
         [Service::Mx, Service::Imaps, Service::Submissions].map(|one| server.port(one));
     let configuration = fs::read_to_string(server.configuration()).expect("written by us");
-    // The command reads the changed configuration; the server keeps its own.
+    // `sterna doctor` reads the changed configuration, while the running server keeps the configuration with
+    // which it started.
     let check = |(old, new): (&str, &str), expected: [(&str, u16, &str, &str); 3]| {
         fs::write(server.configuration(), configuration.replace(old, new)).expect("ours");
         let findings = json(&server, &["doctor"]);
@@ -270,7 +271,7 @@ fn doctor_connects_as_servers_and_programs_do() {
 #[test]
 fn caa_of_parent_and_closed_port_are_problems() {
     let address = (Ipv4Addr::LOCALHOST, free_port()).into();
-    // Nothing listens at this port, which is used for both the mail hosts and the certificate authority.
+    // Nothing listens at this port. The test uses it for both the mail hosts and the certificate authority.
     let closed = free_port();
     let settings = format!(
         "[doctor]\ndaily = false\noutbound_domain = \"other.test\"\n\

@@ -1,5 +1,5 @@
-//! The real binary on FoundationDB, with a test double as its client library: mail is delivered and read with
-//! faults and during an outage, and an error says what to install if there is no client library.
+//! The real binary on FoundationDB, with a test double as its client library. Mail is delivered and read
+//! despite faults and an outage. If the client library is missing, an error says what to install.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +45,7 @@ fn foundationdb_server_delivers_and_reads_mail() {
     idle.expect("+ ");
     mail::deliver(&server, "ann", "direct");
     idle.expect_after("* 1 EXISTS");
-    // Two recipients go through the queue.
+    // A message with two recipients goes through the queue.
     mail::submit(&server, "ann", &[&address("ann"), &address("bob")], "Subject: queued\r\n\r\nHello.\r\n");
     idle.expect_after("* 2 EXISTS");
     wait_for("the second copy", || (mail::count(&server, "bob") == 1).then_some(()));

@@ -1,4 +1,4 @@
-//! Groups and mailing lists, with members here and elsewhere.
+//! Groups and mailing lists, with local and remote members.
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
@@ -18,7 +18,7 @@ fn send(server: &TestServer, (from, to): (&str, &str), message: &str) -> String 
     wire.line().expect("a reply")
 }
 
-/// Returns the value of a header field at the remote server.
+/// Returns the value of a header field in a message that the remote server has received.
 fn value<'a>(message: &'a str, name: &str) -> &'a str {
     let found = message.split_once(&format!("\n{name}: ")).and_then(|(_, rest)| rest.lines().next());
     found.unwrap_or_else(|| panic!("{name}: {message}")).trim_end()
@@ -100,8 +100,8 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     wait_for("the right to send", || send_as_team().starts_with("250").then_some(()));
     assert!(send(&server, ("x@else.test", &team), hello).starts_with("550"));
 
-    // The group is deferred if the message has other recipients, because the message could then not be
-    // refused as a whole.
+    // If the message has other recipients, the group gets `452`, because the server could otherwise not
+    // refuse the message for the group alone.
     let mut wire = mail::greet(&server);
     wire.ask("MAIL FROM:<x@else.test>", "250");
     wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");

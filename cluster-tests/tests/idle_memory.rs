@@ -10,10 +10,10 @@ use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, addre
 
 use crate::support::mail;
 
-/// Connections of one kind. There are enough that the memory of the server's short-lived threads hardly
-/// affects the result.
+/// Number of connections of each kind. It is high enough that the memory of the server's short-lived threads
+/// hardly affects the result.
 const CLIENTS: usize = 400;
-/// Source addresses for SMTP and POP3, which accept 100 connections from one source.
+/// Number of source addresses. SMTP and POP3 accept only 100 connections from one source.
 const SOURCES: usize = 5;
 
 /// Limit in octets per client, without TLS and with TLS. The documented maximums are 12 KiB and 30 KiB; the
@@ -22,7 +22,7 @@ const PLAIN_OCTETS: usize = 8 << 10;
 const TLS_OCTETS: usize = 18 << 10;
 
 fn server() -> TestServer {
-    // Freed memory is returned at once, so that resident memory is memory in use.
+    // Make jemalloc return freed memory at once, so that resident memory equals the memory in use.
     server_with(vec![("_RJEM_MALLOC_CONF", "dirty_decay_ms:0,muzzy_decay_ms:0")])
 }
 
@@ -47,7 +47,7 @@ fn memory(server: &TestServer) -> usize {
 /// Connects numbered clients, checks that each costs at most `most` octets, and disconnects them.
 #[track_caller]
 fn each_costs_at_most(server: &TestServer, most: usize, connect: impl Fn(usize) -> LineClient) {
-    // The first clients allocate what is needed only once.
+    // Connect a few clients before measuring, so that one-time allocations are not counted.
     let first: Vec<LineClient> = (0..4).map(&connect).collect();
     let before = memory(server);
     let clients: Vec<LineClient> = (0..CLIENTS).map(&connect).collect();

@@ -1,5 +1,6 @@
 //! Rule for the source tree: no files import each other, directly or through others. Tests are exempt, and so
-//! are `mod.rs` and `lib.rs`: what they re-export counts as imported from the file that defines it.
+//! are `mod.rs` and `lib.rs`: an item that they re-export counts as imported from the file that defines the
+//! item.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -137,7 +138,7 @@ fn longest_known<'a, T>(known: &'a BTreeMap<ItemPath, T>, path: &[String]) -> Op
 
 /// Follows re-exports to the path at which the item is defined.
 fn definition(mut item: ItemPath, exports: &BTreeMap<ItemPath, ItemPath>) -> ItemPath {
-    // No real chain of re-exports is ten long. The limit stops the loop if a module re-exports itself.
+    // No real chain of re-exports has ten steps. The limit ends the loop if a module re-exports itself.
     for _ in 0..10 {
         let Some((length, origin)) = longest_known(exports, &item) else { break };
         item = [&origin[..], &item[length..]].concat();

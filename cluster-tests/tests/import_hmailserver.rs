@@ -1,4 +1,4 @@
-//! Rules and public folders of hMailServer, as their users see them after an import.
+//! Rules and public folders of hMailServer, as users see them after an import.
 
 use std::process::Command;
 
@@ -43,7 +43,7 @@ impl Scene {
         self.imap("ann@old.test \"ann's password\"", command)
     }
 
-    /// Stores a script of Ann as she would.
+    /// Stores a Sieve script for Ann, as if she had stored it herself.
     fn put(&self, name: &str, text: &str, options: &[&str]) {
         let file = self.backup.path().join("script");
         std::fs::write(&file, text).expect("written");

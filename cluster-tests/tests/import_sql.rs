@@ -14,7 +14,7 @@ use crate::support::mail;
 
 const MANUAL: &str = include_str!("../../docs/import.md");
 
-/// Each schema, with a part of the reason for each line that is rejected.
+/// Each schema, with an excerpt of the error message for each line that the import must reject.
 const SCHEMAS: [(&str, &[&str]); 4] = [
     ("PostfixAdmin", &["password_hash", "absence note", "a catch-all"]),
     ("iRedMail", &["a catch-all", "list@iredmail.test leads to itself"]),
@@ -22,7 +22,7 @@ const SCHEMAS: [(&str, &[&str]); 4] = [
     ("ISPmail", &[]),
 ];
 
-/// Starts MariaDB with the tables, on the socket `socket` in the folder and without a port.
+/// Starts MariaDB with the schemas' tables. It listens only on the Unix socket `socket` in the folder.
 fn start_database(folder: &Path) -> Background {
     let mut command = Command::new("/usr/sbin/mariadbd");
     command.args(["--no-defaults", "--skip-networking", "--skip-grant-tables", "--skip-innodb"]);

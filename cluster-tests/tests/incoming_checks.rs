@@ -69,7 +69,7 @@ fn strict_policy_refuses_forged_mail() {
     let names = NameServer::start();
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
-    // The client is also on a block list, which contains the test address of RFC 5782.
+    // The client is also on a block list. The list also contains the test address that RFC 5782 requires.
     names.add_address("2.0.0.127.list.test", Ipv4Addr::new(127, 0, 0, 2));
     let list = "[[policy.dnsbl]]\nzone = \"list.test\"\nlisted = [\"127.0.0.2\"]\nscore = 4\n";
     let settings = "dmarc_fail = \"refuse\"\ngreylisting = \"suspicious\"\nunknown_recipients = 3\n";
@@ -134,7 +134,7 @@ fn rules_of_domain_decide_in_order() {
     assert!(reply.starts_with("550 5.7.1 Message refused by policy (attachment-rule-1)"), "{reply}");
     assert!(send(&server, "partner.test", "X-Bulk: 1\r\n").starts_with("250"));
     assert!(message_in(&server, "INBOX").contains("tests=sender-rule-2=0.0"));
-    // SPF does not confirm this client.
+    // SPF does not pass for this client address, so the rule for the sender does not apply.
     assert!(
         send_from(Ipv4Addr::new(127, 0, 0, 9), &server, "partner.test", "X-Bulk: 1\r\n").starts_with("250")
     );
@@ -149,7 +149,7 @@ fn allow_list_and_rate_limit_are_reported() {
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
     names.add_address("2.0.0.127.good.test", client);
-    // The second list lacks the test address.
+    // The second allow list lacks the test address of RFC 5782.
     let list = |zone| format!("[[policy.dnswl]]\nzone = \"{zone}\"\nlisted = [\"127.0.0.2\"]\nscore = 4\n");
     let lists = list("good.test") + &list("gone.test");
     let server = server(&names, &format!("[policy.messages_per_hour]\nclient = 2\n{lists}"));
@@ -184,7 +184,7 @@ fn allow_list_and_rate_limit_are_reported() {
 
 #[test]
 fn mail_is_accepted_without_name_server() {
-    // The default address of a test server's name server does not answer.
+    // By default a test server is configured with a name server that does not answer.
     let options = Options { settings: "[policy]\nunchecked_networks = []\n".into(), ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
     assert!(send(&server, "bank.test", "").starts_with("250"));

@@ -1,4 +1,5 @@
-//! JMAP clients that others have written, on the public HTTPS port; and the same account by IMAP at the same time.
+//! Tests third-party JMAP clients on the public HTTPS port, and an account that is used by JMAP and IMAP at
+//! the same time.
 
 use std::fs;
 use std::process::Command;

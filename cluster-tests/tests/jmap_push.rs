@@ -80,7 +80,7 @@ fn cluster_pushes_once_and_survives_failover() {
     wait_for("a failed push", || (logged("cannot send a push message") > 0).then_some(()));
     service.step("later", &cluster.nodes);
 
-    // The logins of all nodes are listed, also those of the one that has stopped.
+    // The list contains the logins at all nodes, including the node that has stopped.
     wait_for("logins at other nodes", || {
         let logins = other.cli(&["account", "logins", &address("ann")]).succeeded().stdout;
         (logins.contains("jmap") && logins.contains("imap")).then_some(())

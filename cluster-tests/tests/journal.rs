@@ -1,4 +1,4 @@
-//! Copies of all mail of a domain go to its archive, with the envelope.
+//! Copies of all mail of a domain go to the domain's archive, together with the envelope.
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address};

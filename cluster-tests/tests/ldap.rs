@@ -15,7 +15,8 @@ pub(crate) fn log_in(server: &TestServer, account: &str, password: &str) -> Stri
     wire.expect_after("t ").pop().expect("a tagged line")
 }
 
-/// Starts a server with the account `ann`, with its password in the LDAP directory only, and `bob`, with one here.
+/// Starts a server with two accounts. The password of `ann` is only in the LDAP directory, and the password
+/// of `bob` is stored in Sterna.
 fn start(table: &str) -> TestServer {
     let server = TestServer::start_with(
         &["bob"],
@@ -42,7 +43,7 @@ fn ldap_directory_checks_passwords() {
     assert!(log_in(&server, "ann", "third word").contains("AUTHENTICATIONFAILED"));
 }
 
-/// Starts a server that searches the directory, with this further setting.
+/// Starts a server that searches the LDAP directory, with this additional setting.
 fn start_searching(ldap: &OpenLdap, setting: &str) -> TestServer {
     let password = ldap.authority().with_file_name("password");
     std::fs::write(&password, READER_PASSWORD).expect("a writable folder");
@@ -56,7 +57,7 @@ fn start_searching(ldap: &OpenLdap, setting: &str) -> TestServer {
 
 #[test]
 fn hash_in_ldap_directory_is_verified() {
-    // OpenLDAP cannot verify this kind itself, so a bind would fail.
+    // OpenLDAP cannot verify this kind of hash itself, so a bind would fail.
     let ldap = OpenLdap::start(&address("ann"), OUTER_HASH);
     let server = start_searching(&ldap, "hash_attribute = \"userPassword\"");
     assert!(log_in(&server, "ann", "outer word").starts_with("t OK"));

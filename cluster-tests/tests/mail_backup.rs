@@ -51,14 +51,15 @@ fn deliver_until(server: &TestServer, account: &str, stop: &AtomicBool) {
     }
 }
 
-/// Formats milliseconds since 1970 as an administrator types a time.
+/// Formats milliseconds since 1970 in the form in which an administrator enters a time.
 fn utc(millis: i64) -> String {
     let mut date = Command::new("date");
     date.args(["-u", "-d", &format!("@{}", millis / 1000), "+%Y-%m-%dT%H:%M:%S"]);
     run(&mut date).succeeded().stdout.trim().to_owned()
 }
 
-/// Ends the load when it is dropped, even if the test fails. Otherwise the load's thread would run forever.
+/// A guard that stops the load when it is dropped, even if the test fails. Without it the load's thread would
+/// run forever.
 struct StopAtEnd<'a>(&'a AtomicBool);
 
 impl Drop for StopAtEnd<'_> {
@@ -103,7 +104,7 @@ fn backups_under_load_restore_each_moment() {
         .collect();
     assert_eq!(times.len(), 2);
 
-    // A renamed account is found by both addresses.
+    // A renamed account is found by both its old and its new address.
     server.cli(&["account", "rename", &address("ann"), &address("anna")]);
     for name in ["ann", "anna"] {
         let restored = json(&server, &["backup", "restore", "--account", &address(name)]);
@@ -121,7 +122,7 @@ fn backups_under_load_restore_each_moment() {
         assert_eq!(again["restored"], 0);
     }
 
-    // A killed backup does not harm the others, and the next one is complete.
+    // Killing a backup does not harm earlier backups, and the next backup is complete.
     let mut running = server.command(&["backup", "run"]).spawn().expect("runs");
     server.kill();
     running.wait().expect("a child");

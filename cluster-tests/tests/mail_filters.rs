@@ -122,7 +122,7 @@ fn milter_refuses_and_changes_mail() {
     wire.ask("MAIL FROM:<bob@far.test>", "250");
     wire.ask(&format!("RCPT TO:<{}>", address("shy")), "550");
     wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
-    // The next message on this connection begins anew.
+    // After RSET the same connection can begin a new message.
     wire.ask("RSET", "250");
     wire.ask("MAIL FROM:<bob@far.test>", "250");
 
@@ -172,7 +172,7 @@ fn account_that_sends_spam_is_stopped() {
     let send = |account: &str, text: &str| {
         let mut wire = mail::log_in_to_submit(&server, account);
         wire.ask(&format!("MAIL FROM:<{}>", address(account)), "250");
-        // Nothing listens there, so the mail stays in the queue.
+        // Nothing listens at this address, so the mail stays in the queue.
         wire.ask("RCPT TO:<friend@[127.0.0.1]>", "250");
         wire.ask("DATA", "354");
         wire.send(format!("From: {}\r\nSubject: x\r\n\r\n{text}\r\n.\r\n", address(account)).as_bytes());
@@ -199,7 +199,7 @@ fn account_that_sends_spam_is_stopped() {
 
     server.cli(&["queue", "release", "--sender", &address("ann")]);
     assert!(!server.cli(&["queue", "list"]).stdout.contains("held"));
-    // A new password ends the block: the thief does not have it.
+    // Changing the password lifts the block, because the thief does not know the new password.
     let mut change = server.command(&["account", "password", &address("ann"), "--password-stdin"]);
     run_with(&mut change, format!("{PASSWORD}\n").as_bytes()).succeeded();
     assert!(send("ann", "Hello.").starts_with("250"));

@@ -15,7 +15,7 @@ use sterna_cluster_tests::programs::{Run, python, run, run_with};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::test_env::setting;
 
-/// Hash of the text, flags, and date of a message.
+/// A message: the hash of its text, its flags, and its date.
 type Message = (String, Vec<String>, Vec<i32>);
 
 /// All mail of an account.
@@ -49,7 +49,7 @@ impl Tree {
         self.folders.values().map(Vec::len).sum()
     }
 
-    /// Checks that the account has exactly this mail, besides empty folders.
+    /// Checks that the account has exactly this mail. Empty folders are ignored.
     #[track_caller]
     fn assert_moved_to(&self, server: &TestServer, account: &str) {
         self.assert_is(&Self::of_sterna(server, account), account);
@@ -169,8 +169,8 @@ fn killed_maildir_import_continues_without_duplicates() {
     let Some(dovecot) = start_dovecot() else { return };
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
-    // The import opens each folder twice: to count, then to copy. A named pipe in place of this file stalls
-    // it the second time.
+    // The import opens each folder twice: first to count the messages, then to copy them. A named pipe in
+    // place of this file stalls the import the second time.
     let keywords = dovecot.maildir("old").join("dovecot-keywords");
     let text = std::fs::read(&keywords).expect("INBOX has keywords");
     std::fs::remove_file(&keywords).expect("our own file");
@@ -200,7 +200,7 @@ fn links_in_maildir_copy_no_foreign_file() {
         std::fs::create_dir_all(&path).expect("a writable folder");
         std::fs::write(path.join(name), format!("Subject: {name}\n\n")).expect("written");
     }
-    // The Maildir needs a different owner than the private file, which only root can arrange.
+    // The Maildir and the private file must have different owners, and only root can arrange that.
     if chown(&maildir, Some(5000), None).is_err() {
         return;
     }
@@ -239,7 +239,7 @@ fn import_logs_in_with_token() {
 #[test]
 fn hmailserver_backup_moves_in_after_killed_import() {
     let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
-    // Several batches in each folder.
+    // Use enough messages that each folder takes several batches.
     let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(1200).to_string();
     let written = run(python("hmailserver_backup.py").arg(folder.path()).arg(count)).succeeded();
     let mail: Tree = serde_json::from_str(&written.stdout).expect("JSON");
@@ -327,7 +327,8 @@ fn accounts_and_aliases_move_with_their_passwords() {
         [("ann", "correct horse"), ("bob", "a plain password"), ("eve", "correct horse")]
     {
         read_mail(&server, account, "wrong password").failed();
-        // The second login finds the new hash.
+        // Log in twice: the first login replaces the imported hash, and the second login checks against the
+        // new hash.
         for _ in 0..2 {
             read_mail(&server, account, password).succeeded();
         }
@@ -411,7 +412,7 @@ fn exported_maildir_moves_back_in() {
     assert_eq!(export(), serde_json::json!({ "exported": 0, "existed": count, "failed": [] }));
     server.cli(&["import", "maildir", &address("bob"), &path]);
     mail.assert_moved_to(&server, "bob");
-    // Dovecot reads it too.
+    // Dovecot can read the exported Maildir too.
     let target = dovecot.maildir("back");
     std::fs::create_dir_all(target.parent().expect("a home")).expect("our own folder");
     let copy = run(Command::new("cp").arg("-a").arg(&path).arg(&target));

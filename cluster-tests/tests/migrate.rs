@@ -31,14 +31,14 @@ fn migrate(old: &TestServer, new: &TestServer, more: &[&str]) -> Run {
     programs::run(&mut migration(old, new, more)).succeeded()
 }
 
-/// Checks that a migration fails with these words.
+/// Checks that a migration fails with an error that contains `words`.
 #[track_caller]
 fn refused(old: &TestServer, new: &TestServer, words: &str) {
     let said = programs::run(&mut migration(old, new, &[])).failed().all();
     assert!(said.contains(words), "{words} is not in: {said}");
 }
 
-/// Returns the options of a single server that packs bodies soon.
+/// Returns the options of a single server that packs bodies after a short delay.
 fn on_one_machine() -> Options {
     Options { settings: "[bodies]\nsegment_age_seconds = 1\n".into(), ..Options::default() }
 }
@@ -101,7 +101,7 @@ fn seen(server: &TestServer) -> Vec<String> {
     }
     seen.extend(mail::messages(server, "ann"));
     seen.extend(mail::queue(server));
-    // Messages are recent until a session has selected the mailbox, as reading them here does.
+    // Ignore RECENT, because reading the mailbox here selects it and thereby clears the `\Recent` flags.
     seen.retain(|line| !line.ends_with(" RECENT"));
     for line in &mut seen {
         *line = line.replace(" \\Recent", "").replace("\\Recent ", "").replace("\\Recent", "");
@@ -176,7 +176,7 @@ fn single_voter_migrates_from_bucket_to_folder() {
     assert!(told.contains("has moved to local in"), "{told}");
 }
 
-/// The usual case: only the engine's line changes.
+/// The usual case: only the setting `metadata.engine` changes.
 #[test]
 fn engine_migration_keeps_data_and_body_folders() {
     let mut old = TestServer::start_with(&["ann", "bob"], &on_one_machine());
@@ -200,8 +200,8 @@ fn killed_migration_completes_when_repeated() {
     let before = seen(&old);
     stop(&mut old);
     let mut new = TestServer::prepare(&on_one_machine());
-    // What exists when each run is killed: nothing, the new metadata, the mark, the first long body, the
-    // first segment.
+    // Each run is killed one stage later: before it has written anything, and then once the new metadata, the
+    // ownership marker, the first long body and the first segment exist.
     let holds = |folder: &str| {
         let mut files = fs::read_dir(new.data().join(folder)).into_iter().flatten();
         files.next().is_some()
@@ -211,7 +211,7 @@ fn killed_migration_completes_when_repeated() {
         wait_for("a stage of the move", || {
             (stage == "." || holds(stage) || run.try_wait().expect("a child").is_some()).then_some(())
         });
-        // It may have exited by itself.
+        // The migration may have exited already.
         let _ = run.kill();
         run.wait().expect("a child");
     }
@@ -248,8 +248,8 @@ fn wrong_migration_commands_are_rejected() {
     assert!(again.contains("was not retired by a migration"), "{again}");
 }
 
-/// This covers only short faults. A longer outage ends the run, and the next run continues it; the tests in
-/// `storage` cover that case with a shorter timeout.
+/// This test covers only short faults. A longer outage ends the run, and the next run continues the
+/// migration. The tests in `storage` cover that case with a shorter timeout.
 #[test]
 fn migration_retries_failed_bucket_requests() {
     let s3 = S3Server::start(&[BUCKET]);

@@ -15,7 +15,7 @@ use sterna_cluster_tests::trace_collector::TraceCollector;
 
 use crate::support::mail;
 
-/// Returns why the node is not ready, as the monitoring port says; `None` if it is ready.
+/// Returns why the node is not ready, as reported on the monitoring port; `None` if it is ready.
 fn obstacle(server: &TestServer) -> Option<String> {
     let (status, body) = server.get(Service::Monitoring, "/health/ready").expect("the port is open");
     let body: serde_json::Value = serde_json::from_str(&body).expect("JSON");
@@ -113,7 +113,8 @@ fn ports_stay_open_for_closing_delay() {
 /// Names and values of labels.
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
-/// Returns the value of a series on the page of metrics, by its name and labels as they are printed.
+/// Returns the value of a series on the metrics page. The name and the labels must be given as the page
+/// prints them.
 fn metric(page: &str, name: &str, labels: Labels) -> Option<f64> {
     let has_labels =
         |series: &str| labels.iter().all(|(key, value)| series.contains(&format!("{key}=\"{value}\"")));
@@ -164,7 +165,7 @@ fn metrics_count_mail_logins_and_commands() {
     }
 }
 
-/// Returns the names in `text` that begin like those of metrics, without the suffixes of histograms.
+/// Returns the words in `text` that begin like metric names, with histogram suffixes removed.
 fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|character: char| !character.is_ascii_alphanumeric() && character != '_');
     let names = words.filter(|word| word.starts_with("sterna_") || word.starts_with("process_"));

@@ -1,5 +1,5 @@
-//! Servers behind a load balancer that announces the clients' addresses: real HAProxy, balancers without
-//! header, and clients that forge one.
+//! Servers behind a load balancer that announces the clients' addresses in a PROXY header. The tests use real
+//! HAProxy, balancers that send no header, and clients that forge a header.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -60,7 +60,7 @@ fn haproxy_passes_client_addresses_to_limits_and_log() {
     let is_served = greetings.each_ref().map(|(line, _)| line.starts_with("* OK"));
     assert_eq!(is_served, [true, true, false, true, true]);
 
-    // A check that only opens the port.
+    // A health check that only opens a connection.
     drop(LineClient::connect_from(haproxy::ADDRESS, port(Service::Mx)));
     wait_for("the end of the check", || {
         server.log().contains("load balancer closed a connection without sending anything").then_some(())
@@ -88,7 +88,7 @@ fn forged_header_is_ordinary_garbage() {
 fn balancers_without_header_are_reported() {
     let server = server("");
     let connect = |service| LineClient::connect_from(haproxy::ADDRESS, server.port(service));
-    // A client that waits for the greeting, then two that speak first.
+    // The first client waits for the greeting. The next two clients send a command first.
     assert_eq!(connect(Service::Imap).until_closed(), "");
     for _ in 0..2 {
         let mut wire = connect(Service::Mx);

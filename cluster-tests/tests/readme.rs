@@ -35,7 +35,7 @@ fn shell(line: &str, folder: &Path) -> Command {
 
 #[test]
 fn commands_of_readme_lead_to_green_doctor() {
-    // A host of its own, on which the standard ports are free.
+    // Use a separate virtual host, on which the standard ports are free.
     let router = match Router::start(&[ADDRESS]) {
         Ok(router) => router,
         Err(error) => {

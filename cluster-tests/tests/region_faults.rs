@@ -21,7 +21,7 @@ use crate::region_loss::stated_lag;
 use crate::regions::{found, held, in_region, join};
 use crate::support::mail::{self, send_text};
 
-/// Number of points in CI.
+/// Number of interruption points in CI.
 const CUTS: u64 = 4;
 
 #[test]
@@ -41,7 +41,7 @@ fn full_backup_node_hands_over_held_mail() {
     wait_for("the backup node to hold mail", || send_text(mx, &address("ann"), "first", "Hello.").ok());
 
     mount.fill();
-    // Long messages use up the log's space fast, short ones the rest.
+    // Long messages quickly use up most of the log's space, and short messages then fill the rest.
     let long = incompressible(200_000);
     let accepted = (0..1_000)
         .take_while(|number| send_text(mx, &address("ann"), &format!("long {number}"), &long).is_ok());
@@ -59,11 +59,11 @@ fn full_backup_node_hands_over_held_mail() {
     assert_eq!(mail::count(&primary, "ann"), count, "each arrives once");
 }
 
-/// Promotes a copy of a standby's data on a disk that loses its power meanwhile.
+/// Promotes a copy of a standby's data, on a disk that loses power during the promotion.
 struct Promotion<'a> {
     disk: &'a Disk,
-    /// Three folders: the data of the stopped standby, and the bodies of each region. Each pair is the path
-    /// of the saved original and the path at which a copy of it is used.
+    /// Three folders: the data of the stopped standby, and the bodies of each region. For each folder, the
+    /// first path is the saved original, and the second path is where the test uses a copy of it.
     originals: [(PathBuf, PathBuf); 3],
     node: TestServer,
 }
@@ -91,12 +91,13 @@ impl Promotion<'_> {
         run(Command::new("find").arg(self.disk.path()).args(["-exec", "sync", "{}", "+"])).succeeded();
     }
 
-    /// Interrupts the promotion at this point, repeats it, and starts the node. Returns whether it was interrupted.
+    /// Interrupts the promotion at this point, repeats it, and starts the node. Returns whether the promotion
+    /// was interrupted.
     fn interrupt(&mut self, at: u64, before: &[String]) -> bool {
         self.restore();
         self.promote(DiskFaults { cut_at: Some(at), seed: at, ..DiskFaults::default() });
         let is_cut = self.disk.is_cut();
-        // Either the process was killed, or the machine lost its power.
+        // Half of the cases simulate a killed process, and the other half a power loss.
         if at.is_multiple_of(2) {
             self.disk.keep_power();
         } else {

@@ -1,5 +1,5 @@
-//! The primary region is destroyed under load, with its bucket, and the standby of the other region takes over from a
-//! bucket of its own.
+//! The primary region and its bucket are destroyed under load. The standby in the other region takes over,
+//! using its own bucket.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -25,7 +25,8 @@ use crate::support::mail::{self, send_text};
 const PACE: Duration = Duration::from_millis(50);
 /// One in this many messages is too long to be stored with the metadata.
 const LONG_EVERY: usize = 20;
-/// Longest period of mail that may be lost (RPO), and longest time without service (RTO).
+/// The recovery point objective (RPO): the longest period for which mail may be lost. The recovery time
+/// objective (RTO) is the longest allowed time without service.
 const RPO: Duration = Duration::from_secs(10);
 const RTO: Duration = Duration::from_secs(60);
 
@@ -56,13 +57,13 @@ impl Load {
         Self { sent, thread }
     }
 
-    /// Returns when each message was acknowledged.
+    /// Waits until the load has ended, and returns the time at which each message was acknowledged.
     fn finish(self) -> Vec<Instant> {
         self.thread.join().expect("the server is gone")
     }
 }
 
-/// Returns the UID of each message in the INBOX of `ann`, by subject. Needs no message bodies.
+/// Returns the UID of each message in the INBOX of `ann`, by subject. Does not read message bodies.
 fn uids(wire: &mut LineClient) -> BTreeMap<String, u32> {
     let is_subject = |text: &&str| text.starts_with("load ") || ["held", "after"].contains(text);
     let message = |line: String| {
@@ -79,8 +80,8 @@ fn is_readable(wire: &mut LineClient, uid: u32) -> bool {
     lines.len() > 2 && lines.last().is_some_and(|line| line.starts_with("t OK"))
 }
 
-/// Returns how old the standby's copies are, as the standby reports it. Returns `None` until they have been
-/// complete for the first time.
+/// Returns how old the standby's copies are, as the standby reports it. Returns `None` until the standby has
+/// completed its first full copy.
 pub(crate) fn stated_lag(standby: &TestServer) -> Option<Duration> {
     let status = status(standby);
     let age = |value: &Value| value.as_u64().map(Duration::from_secs);
@@ -88,12 +89,12 @@ pub(crate) fn stated_lag(standby: &TestServer) -> Option<Duration> {
     Some(age(&backup["copy_age_seconds"])?.max(age(&backup["bodies"]["age_seconds"])?))
 }
 
-/// Rehearses the promotion. Returns the estimated seconds that it takes.
+/// Rehearses the promotion. Returns the estimated duration of a real promotion in seconds.
 fn drill(standby: &TestServer, primary: &TestServer) -> u64 {
     let authority = primary.authority().to_str().expect("a path");
     let arguments = ["region", "drill", "--json", "--authority", authority];
-    // Both host names resolve to the primary region, whose certificate is valid for only one of them. So the
-    // drill reports one problem.
+    // Both host names resolve to the primary region, but the region's certificate is valid for only one of
+    // the names. So the drill reports one problem.
     let report = run(&mut standby.command(&arguments)).failed().stdout;
     let report: Value = serde_json::from_str(&report).expect("JSON");
     let findings = report["findings"].as_array().expect("a list");
@@ -169,7 +170,8 @@ fn destroyed_region_loses_no_mail_older_than_lag() {
         acknowledged.len(),
         lost.len()
     ));
-    // The lag is stated in whole seconds, and was read before the loss.
+    // Allow two extra seconds, because the lag is reported in whole seconds and was read before the region
+    // was lost.
     assert!(loss <= lag + Duration::from_secs(2), "messages {lost:?} are lost\n{shown}");
     assert!(loss <= RPO && outage <= RTO);
     let moved = before.iter().find(|(subject, uid)| after.get(*subject).is_some_and(|now| now != *uid));

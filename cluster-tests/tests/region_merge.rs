@@ -1,4 +1,5 @@
-//! A primary region that was cut off accepts mail alone, while the other region is promoted. Its mail is merged later.
+//! A primary region that was cut off accepts mail alone, while the other region is promoted. The mail of the
+//! former primary region is merged later.
 
 use sterna_cluster_tests::cluster::node_behind;
 use sterna_cluster_tests::dns::NameServer;
@@ -28,7 +29,7 @@ fn mail_of_former_primary_region_is_merged_once() {
     let (network, zone) = (Network::default(), NameServer::start());
     zone.add_address("elsewhere.test", std::net::Ipv4Addr::LOCALHOST);
     let mut options = in_region("south", &south);
-    // Nothing listens there, so that mail to others waits in the queue.
+    // Nothing listens at the outbound port, so mail to other domains waits in the queue.
     (options.name_server, options.outbound_port) = (Some(zone.address()), Some(free_port()));
     let mut primary = node_behind(&options, |port| network.add_proxy(0, port));
     found(&mut primary);
@@ -43,7 +44,7 @@ fn mail_of_former_primary_region_is_merged_once() {
     let deliver = |node: &TestServer, subject: &str, text: &str| {
         send_text(node.port(Service::Mx), &address("ann"), subject, text)
     };
-    // Too long to be stored with the metadata.
+    // This message is too long to be stored with the metadata.
     let long = "A line of a long message.\r\n".repeat(12_000);
     deliver(&primary, "before", &long).expect("accepted");
     mail::submit(&primary, "bob", &["one@elsewhere.test"], "Subject: queued before\r\n\r\nHello.\r\n");

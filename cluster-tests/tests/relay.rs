@@ -1,4 +1,5 @@
-//! Outgoing mail through a relay host with login: Postfix, and what happens when it refuses.
+//! Outgoing mail through Postfix as a relay host that requires a login, including the cases in which Postfix
+//! refuses the mail.
 
 use std::fs;
 

@@ -33,7 +33,7 @@ fn send(server: &TestServer, recipients: &[&str], subject: &str) -> Vec<String> 
 fn relay_domain_waits_for_its_server() {
     let (sink_port, names) = (free_port(), NameServer::start());
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
-    // The sender exists, so that a report could reach it.
+    // The sender's domain has an address record, so a delivery report could reach the sender.
     names.add_address("elsewhere.test", Ipv4Addr::LOCALHOST);
     let options =
         Options { name_server: Some(names.address()), outbound_port: Some(sink_port), ..Options::default() };
@@ -68,7 +68,8 @@ fn relay_domain_waits_for_its_server() {
     let traced = || server.cli(&["trace", "--recipient", "bob@relay.test", "--json"]).stdout;
     wait_for("the trace", || traced().contains("\"delivered\"").then_some(()));
 
-    // A server that no longer knows the recipient: the message is held, and no report leaves the system.
+    // If the mailbox server no longer knows the recipient, the message is held, and no report leaves the
+    // system.
     let port = free_port();
     let _strict = Sink::rejecting(Ipv4Addr::LOCALHOST, port, "RCPT");
     server.cli(&["domain", "set", "relay.test", "--relay-to", &format!("127.0.0.1:{port}")]);

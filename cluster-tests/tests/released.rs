@@ -14,7 +14,7 @@ fn samples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
 }
 
-/// One folder for each released version whose data are kept.
+/// Returns one folder for each released version for which the repository keeps data.
 fn versions() -> Vec<PathBuf> {
     let entries = fs::read_dir(samples()).expect("the samples").flatten().map(|entry| entry.path());
     let versions: Vec<_> = entries.filter(|path| path.is_dir()).collect();
@@ -46,7 +46,8 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
         assert_eq!(state(&server), expected, "{} of {}", engine, version.display());
         let queue = server.cli(&["queue", "list", "--json"]).stdout;
         assert_eq!(queue.matches("\"sender\"").count(), 1, "{queue}");
-        // Also finds objects that wait for their deletion in a form that this version does not know.
+        // This check would also report objects that an older version marked for deletion in a form that this
+        // version cannot read.
         server.cli(&["bodies", "verify", "--read"]);
         server.terminate();
         assert!(server.wait().success());

@@ -1,5 +1,5 @@
-//! Delivery to Postfix and Exim with a valid, an expired, a wrong and no certificate. The certificate matters
-//! only if MTA-STS, DANE or the sender (REQUIRETLS) requires TLS.
+//! Delivery to Postfix and Exim when the host's certificate is valid, expired, wrong or missing. The
+//! certificate matters only if MTA-STS, DANE or the sender (REQUIRETLS) requires TLS.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -20,7 +20,8 @@ use sterna_cluster_tests::smtp_sink::Sink;
 
 use crate::support::mail;
 
-/// A certificate, and what becomes of mail to its host without a policy, with MTA-STS and with DANE.
+/// For each kind of certificate, the expected result of a delivery to its host: without a policy, with
+/// MTA-STS, and with DANE.
 const EXPECTED: [(&str, [&str; 3]); 4] = [
     (
         "valid",
@@ -45,13 +46,13 @@ fn certificate(authority: &Authority, folder: &Path, kind: &str, names: &[&str])
         "wrong" => authority.issue(folder, &["other.test"]),
         _ => return None,
     };
-    // DANE verifies the CA by its certificate, which the host must send.
+    // The host must also send the CA's certificate, because DANE verifies that certificate.
     let chain = [&files.certificate, &files.authority].map(|path| fs::read(path).expect("just written"));
     fs::write(&files.certificate, chain.concat()).expect("our own file");
     Some(files)
 }
 
-/// Returns how the last step of a message to this recipient ended: the state of TLS, or the error.
+/// Returns the result of the last trace step of a message to this recipient: the TLS state, or the error.
 fn result(server: &TestServer, recipient: &str) -> String {
     wait_for(&format!("an attempt for {recipient}"), || {
         let found = server.cli(&["trace", "--json", "--recipient", recipient]).stdout;
@@ -175,7 +176,7 @@ fn required_tls_is_kept_by_dane_and_relay_hosts() {
     assert!(far.contains("certificate verified by DANE"), "{far}");
     let plain = send("friend@plain.test");
     assert!(plain.contains("the sender requires TLS"), "{plain}");
-    // The relay host looks for servers of the domain itself, and requires TLS of them.
+    // The relay host itself looks up the domain's mail servers, and requires TLS from them.
     let sent = send("friend@relayed.test");
     assert!(sent.contains("certificate verified"), "{sent}");
     let relayed = result(&remote, "friend@relayed.test");

@@ -1,4 +1,5 @@
-//! SEARCH with the index, before it exists, and after one of its objects was lost; text of attached documents.
+//! Tests SEARCH with the index, before the index exists, and after one of the index's objects was lost. Also
+//! tests the search in attached documents.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -30,7 +31,8 @@ const KEYS: [&str; 14] = [
     "TEXT \"\"",
 ];
 
-/// Returns 300 messages as literals of one APPEND, with more text than is stored with the metadata.
+/// Returns 300 messages as the literals of one APPEND. They contain too much text for their index to be
+/// stored with the metadata.
 fn messages() -> String {
     let mut literals = String::new();
     for number in 0..MESSAGES {
@@ -144,7 +146,7 @@ fn text_of_documents_is_found_once_indexed() {
     }
 }
 
-/// Returns an office document of a few hundred kilobytes that is too large when unpacked.
+/// Returns an office document of a few hundred kilobytes that exceeds the size limit when it is unpacked.
 fn unpacks_to_much() -> Vec<u8> {
     let options =
         zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Deflated);

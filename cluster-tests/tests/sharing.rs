@@ -1,4 +1,5 @@
-//! Mailboxes that several people use: a team's, and a colleague's on another node.
+//! Mailboxes that several people use: a team's mailbox, and a colleague's mailbox that is accessed through
+//! another node.
 
 use std::time::{Duration, Instant};
 
@@ -85,6 +86,7 @@ fn shared_mailbox_is_current_on_every_node() {
     mail::command(&mut ann, "DELETEACL INBOX bob");
     let withdrawn = Instant::now();
     bob.expect_after("* BYE The open mailbox is no longer shared");
-    // Far less than the interval at which IDLE wakes up by itself, also on a busy machine.
+    // This limit suffices on a busy machine, and is still far below the interval at which IDLE wakes up by
+    // itself.
     assert!(withdrawn.elapsed() < Duration::from_secs(20), "{:?}", withdrawn.elapsed());
 }

@@ -34,7 +34,7 @@ fn relaying_without_login_is_rejected() {
             wire.ask("QUIT", "221");
         }
     }
-    // The same on submission, before the login.
+    // The submission port also refuses the message if the client has not logged in.
     let mut wire = LineClient::connect_tls(server.port(Service::Submissions), server.authority());
     wire.expect_reply("220");
     wire.ask("EHLO client.example", "250");
@@ -67,7 +67,7 @@ fn smtp_banner_shows_host_name_without_version() {
 fn recipients_are_accepted_or_rejected_individually() {
     let server = TestServer::start(&["ann", "postmaster"]);
     let mut wire = mail::greet(&server);
-    // Bare <postmaster> in any case (RFC 5321 §4.5.1), and the null sender.
+    // The server accepts a bare `<postmaster>` in any letter case (RFC 5321 §4.5.1), and the null sender.
     wire.ask("MAIL FROM:<>", "250");
     wire.ask("RCPT TO:<PostMaster>", "250");
     wire.ask("RCPT TO:<postmaster@example.test>", "250");

@@ -40,7 +40,7 @@ pub(super) fn sources(packages: &[&str]) -> Vec<(String, String)> {
     found.into_iter().map(read).collect()
 }
 
-/// Fails with the list, unless it is empty.
+/// Panics with the list of offenders, unless the list is empty.
 pub(super) fn offenders(found: impl Iterator<Item = String>) {
     let found: Vec<String> = found.collect();
     assert!(found.is_empty(), "\n{}", found.join("\n"));
@@ -54,7 +54,7 @@ fn source_files_begin_with_module_documentation() {
 
 #[test]
 fn mod_files_contain_no_logic() {
-    // Except in folders of tests: their `mod.rs` may contain shared set-up.
+    // Folders of tests are exempt, because their `mod.rs` may contain shared set-up.
     let with_logic = sources(&PACKAGES).into_iter().filter(|(path, text)| {
         path.ends_with("/mod.rs")
             && !path.ends_with("/tests/mod.rs")

@@ -5,7 +5,7 @@ use sterna_cluster_tests::sql_server::{Product, READER, READER_PASSWORD, SqlServ
 
 use crate::ldap::{OUTER_HASH, log_in};
 
-/// Rows of the table: the account's name and its hash, with what a login with the right password gets.
+/// Rows of the SQL table: the account's name, its hash, and the response to a login with the right password.
 const USERS: [(&str, &str, &str); 7] = [
     ("ann", "HASH", "t OK"),
     ("o'neil", "HASH", "t OK"),

@@ -37,8 +37,8 @@ fn main() -> Result<ExitCode> {
     let (library, mut book) = (MessageGenerator::new(), BenchResults::default());
     let path = options.report.clone().unwrap_or_else(default_report);
     for start in servers(&options) {
-        // The data of all servers is deleted at the end, because deleting it here would disturb the next
-        // server.
+        // The data of all servers is deleted only at the end, because deleting one server's data now would
+        // disturb the measurement of the next server.
         let server = start(folder.path(), options.sizes.users)?;
         let mut stage = BenchContext {
             server,
@@ -51,7 +51,7 @@ fn main() -> Result<ExitCode> {
         scenarios::measure_all(&mut stage);
         // Stops the server.
         drop(stage);
-        // Written after each server, so that a crash in a later one loses no figures.
+        // Write the report after each server, so that no figures are lost if a later measurement crashes.
         report::write(&book, &about(&options, began), &path)?;
     }
     report::print(&book);
@@ -81,7 +81,7 @@ fn servers(options: &Options) -> Vec<Start> {
     servers
 }
 
-/// Returns the machine and the options of this measurement, for the machine-readable report.
+/// Returns a description of the machine and of the benchmark's options, for the machine-readable report.
 fn about(options: &Options, began: Instant) -> Value {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs());
     let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();

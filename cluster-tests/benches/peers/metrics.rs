@@ -1,15 +1,15 @@
 //! Lists the figures with their units and targets.
 
-/// Target of a figure. Medians of the runs are compared.
+/// Target of a figure. The target applies to the median of the runs.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Goal {
-    /// At least this many times the best other server's figure.
+    /// The figure must be at least this many times the figure of the best other server.
     TimesPeer(f64),
-    /// At most this many times the best other server's figure.
+    /// The figure must be at most this many times the figure of the best other server.
     AtMostTimesPeer(f64),
-    /// At least this many times another figure of Sterna, named by its key.
+    /// The figure must be at least this many times another figure of Sterna, which the key names.
     TimesOwn(&'static str, f64),
-    /// At most this value, in the figure's unit.
+    /// The figure must be at most this value, in the figure's unit.
     AtMost(f64),
     /// No target: the figure is only reported.
     Stated,
@@ -148,7 +148,7 @@ pub(crate) const FIGURES: [Figure; 86] = [
 ];
 
 impl Figure {
-    /// Whether more is better.
+    /// Returns whether a higher value is better.
     pub(crate) fn more_is_better(&self) -> bool {
         self.unit.ends_with("/s") || self.unit == "times"
     }

@@ -27,13 +27,13 @@ The environment variable STERNA_BIN names the server's binary (default: the one 
 pub(crate) struct Options {
     /// Names of the groups to measure, see [`GROUPS`].
     pub(crate) rows: Vec<&'static str>,
-    /// Runs of each figure.
+    /// Number of times that each figure is measured.
     pub(crate) runs: usize,
     /// Servers to compare with.
     pub(crate) peers: Vec<PeerKind>,
     /// Duration of each run that is limited by time.
     pub(crate) seconds: f64,
-    /// Whether only the benchmark itself is tested, with short runs and little data.
+    /// Whether to use short runs and little data, which only tests that the benchmark works.
     pub(crate) is_quick: bool,
     /// Folder for the data of all servers.
     pub(crate) folder: PathBuf,
@@ -49,11 +49,11 @@ pub(crate) struct Sizes {
     pub(crate) small: usize,
     /// Messages in the larger mailbox: a multiple of `small`.
     pub(crate) big: usize,
-    /// Users that each server has.
+    /// Number of users on each server.
     pub(crate) users: usize,
-    /// Users that receive mail in turn in the delivery measurements.
+    /// Number of users over which the delivery measurements spread their messages.
     pub(crate) spread: usize,
-    /// Connections in IDLE whose memory is measured.
+    /// Number of connections in IDLE for the memory measurement.
     pub(crate) idle: usize,
     /// Messages in the mailbox of the group `folder`: a multiple of `small`.
     pub(crate) folder: usize,

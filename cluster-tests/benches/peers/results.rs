@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::host::meter::Load;
 use crate::metrics::{FIGURES, Figure, Goal};
 
-/// Name of the single Sterna server, which is compared with the others.
+/// Name of the single Sterna server in the results. Its figures are compared with those of the other servers.
 pub(crate) const OWN: &str = "sterna";
 /// Name of the Sterna cluster with three voters. Some figures compare it with the single server.
 pub(crate) const CLUSTER: &str = "cluster";
@@ -23,7 +23,7 @@ pub(crate) struct Sample {
 #[derive(Debug, Default)]
 pub(crate) struct BenchResults {
     samples: BTreeMap<(&'static str, &'static str), Vec<Sample>>,
-    /// Server, group and error text.
+    /// The server, the group and the error text of each failure.
     pub(crate) failures: Vec<(&'static str, &'static str, String)>,
 }
 
@@ -73,8 +73,8 @@ impl BenchResults {
         medians.reduce(|best, other| if (other.1 > best.1) == figure.more_is_better() { other } else { best })
     }
 
-    /// Returns Sterna's median divided by the median that it is compared with, and the name of that peer or
-    /// other figure.
+    /// Returns the ratio of Sterna's median to the median of the best peer or of another figure, depending on
+    /// the target. Also returns the name of that peer or figure.
     pub(crate) fn ratio(&self, figure: &Figure) -> Option<(f64, &'static str)> {
         let own = self.spread(figure.key, OWN)?.median;
         let (other, name) = match figure.goal {

@@ -1,4 +1,4 @@
-//! Atomic operations, with the behaviour since API version 510: `MIN` and `AND` on a missing key store the
+//! Atomic operations, as they behave since API version 510: if the key is missing, `MIN` and `AND` store the
 //! operand.
 
 use std::cmp::Ordering;
@@ -24,7 +24,7 @@ pub(crate) enum Operation {
 }
 
 impl Operation {
-    /// Returns the operation with FoundationDB's number for it.
+    /// Returns the operation that has this number in FoundationDB's API.
     pub(crate) fn numbered(number: u32) -> Result<Self, Code> {
         Ok(match number {
             2 => Self::Add,
@@ -84,7 +84,8 @@ fn sum(mut value: Vec<u8>, operand: &[u8]) -> Vec<u8> {
     value
 }
 
-/// Compares unsigned little-endian numbers. Returns the value if the result is `wanted`, else the operand.
+/// Compares `value` and `operand` as unsigned little-endian numbers. Returns `value` if the comparison gives
+/// `wanted`, otherwise `operand`.
 fn chosen(value: Vec<u8>, operand: &[u8], wanted: Ordering) -> Vec<u8> {
     let order = value.iter().rev().cmp(operand.iter().rev());
     if order == wanted { value } else { operand.to_vec() }

@@ -26,7 +26,7 @@ pub(crate) struct Cluster {
     watches: Mutex<Vec<Watch>>,
 }
 
-/// Result of a commit: version and position in its batch.
+/// Result of a commit: its version, and its position in its batch.
 pub(crate) type Committed = Result<(i64, u16), Code>;
 
 /// A commit that waits for its batch.
@@ -46,7 +46,7 @@ pub(crate) struct Watch {
 /// A connection to a database.
 pub(crate) struct Database {
     pub(crate) cluster: Arc<Cluster>,
-    /// Defaults for its transactions.
+    /// Default options for the transactions of this connection.
     pub(crate) options: Mutex<Options>,
     /// Number of transactions that the client has not destroyed.
     pub(crate) transactions: AtomicUsize,
@@ -142,7 +142,7 @@ impl Database {
     /// Reads or changes the current settings of the cluster file.
     pub(crate) fn control<T>(&self, read: impl FnOnce(&mut Control) -> T) -> T {
         let mut control = self.control.lock();
-        // If the file is missing or being written, the last settings remain.
+        // If the file is missing or being written, keep the settings that were read last.
         if let Ok(text) = std::fs::read_to_string(&self.file)
             && text != control.0
             && let Ok(changed) = Control::parse(&text)

@@ -1,4 +1,5 @@
-//! Reads the cluster file: the database's name, and the faults that a test wants, in a line such as
+//! Reads the cluster file, which contains the name of the database and a comment line with the faults to
+//! inject. For example:
 //!
 //! ```text
 //! # double: seed=7 conflict=5 unknown-applied=3 unknown-lost=3 behind=2
@@ -31,18 +32,18 @@ use crate::errors::{self, Code};
 pub(crate) struct Outcome {
     /// Whether the commit is applied if it has no conflict.
     pub(crate) applied: bool,
-    /// What the client gets as result.
+    /// The result that the client gets.
     pub(crate) told: Told,
 }
 
 /// The result that a client gets for its commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Told {
-    /// The real result.
+    /// The client gets the real result.
     Truth,
-    /// This error.
+    /// The client gets this error.
     Error(Code),
-    /// No result at all.
+    /// The client never gets a result.
     Nothing,
 }
 
@@ -71,9 +72,9 @@ impl Outcome {
 /// Content of a cluster file.
 #[derive(Debug)]
 pub(crate) struct Control {
-    /// `description:id`.
+    /// Name of the database, in the form `description:id`.
     pub(crate) database: String,
-    /// How long versions can be read.
+    /// How long a version stays readable.
     pub(crate) life: Duration,
     /// How many transactions of a connection may exist at the same time.
     pub(crate) transactions: usize,

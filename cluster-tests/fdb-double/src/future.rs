@@ -1,4 +1,4 @@
-//! Results of asynchronous calls, with a callback. They are completed on the network thread.
+//! Results of asynchronous calls, with a callback. Each result is completed on the network thread.
 
 use std::sync::{Arc, OnceLock};
 
@@ -78,7 +78,7 @@ impl Future {
         callback();
     }
 
-    /// Cancels the future: it fails unless it has a result.
+    /// Cancels the future, which makes it fail unless it already has a result.
     pub(crate) fn cancel(self: Arc<Self>) {
         if self.result.get().is_none() {
             network::spawn(move || self.complete(Err(errors::OPERATION_CANCELLED)));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crate::atomic::Operation;
 use crate::errors::{self, Code};
 
-/// Keys from the first (inclusive) to the second (exclusive).
+/// A range of keys: its beginning (inclusive) and its end (exclusive).
 pub(crate) type Range = (Vec<u8>, Vec<u8>);
 /// A value, shared between versions.
 pub(crate) type Value = Arc<[u8]>;
@@ -37,7 +37,7 @@ pub(crate) struct Commit {
 /// All versions of all keys.
 pub(crate) struct History {
     version: i64,
-    // Time of version 0. Versions advance by one per microsecond, as in a cluster.
+    // Time of version 0. Versions advance by one per microsecond, as in a real FoundationDB cluster.
     began: Instant,
     keys: BTreeMap<Vec<u8>, Vec<(i64, Option<Value>)>>,
     recent: VecDeque<Written>,
@@ -91,7 +91,7 @@ impl History {
         self.keys.get(key).and_then(|values| value_at(values, at))
     }
 
-    /// Returns the pairs of a range at the version; can be iterated from both ends.
+    /// Returns the key-value pairs of a range at the version. The iterator is double-ended.
     pub(crate) fn pairs(
         &self,
         at: i64,
@@ -116,7 +116,7 @@ impl History {
         conflict.then_some(errors::NOT_COMMITTED)
     }
 
-    /// Applies the commit at the version, as number `order` of its batch.
+    /// Applies the commit at the version. `order` is the commit's position in its batch.
     pub(crate) fn apply(&mut self, version: i64, order: u16, commit: Commit) {
         let stamp = stamp(version, order);
         let mut written = Written { version, ranges: commit.write_conflicts, keys: Vec::new() };

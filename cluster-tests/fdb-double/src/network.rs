@@ -100,7 +100,7 @@ pub(crate) fn run() -> Result<(), Code> {
     network.stage = Stage::Over;
     let tasks = std::mem::take(&mut network.tasks);
     drop(network);
-    // Dropping a task may schedule another, which needs the lock.
+    // Dropping a task may schedule another task, and scheduling needs the lock.
     drop(tasks);
     Ok(())
 }

@@ -73,8 +73,8 @@ impl Options {
         Ok(())
     }
 
-    /// Returns the options after `fdb_transaction_on_error`: timeout, retry limit, maximum delay and size
-    /// limit are kept, the others come from the database.
+    /// Returns the options that apply after `fdb_transaction_on_error`. The timeout, retry limit, maximum
+    /// delay and size limit are kept. All other options are reset to the database's defaults.
     pub(crate) fn kept(&self, default: &Self) -> Self {
         let Self { timeout, retry_limit, longest_delay, size_limit, .. } = *self;
         Self { timeout, retry_limit, longest_delay, size_limit, ..default.clone() }

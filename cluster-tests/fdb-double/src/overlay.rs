@@ -1,12 +1,12 @@
-//! A transaction's own writes as its reads see them: `set` and `clear` replace the stored value, atomic
-//! operations apply to it, and keys with a versionstamp cannot be read.
+//! A transaction's own writes, as the transaction's reads see them. `set` and `clear` replace the stored
+//! value, atomic operations modify the stored value, and keys with a versionstamp cannot be read.
 
 use std::collections::BTreeMap;
 
 use crate::errors::{self, Code};
 use crate::history::{Mutation, Range};
 
-/// Own writes by key.
+/// The transaction's own writes, by key.
 #[derive(Debug, Default)]
 pub(crate) struct Overlay {
     keys: BTreeMap<Vec<u8>, Own>,
@@ -18,7 +18,7 @@ pub(crate) struct Overlay {
 /// Writes to one key.
 #[derive(Debug, Default)]
 struct Own {
-    // Whether the stored value no longer matters.
+    // Whether these writes replace the stored value, so that a read does not depend on that value.
     covers: bool,
     stamped: bool,
     writes: Vec<Mutation>,
@@ -89,14 +89,14 @@ impl Overlay {
         Ok(value)
     }
 
-    /// Returns the individually written keys of a range; can be iterated from both ends.
+    /// Returns the keys in a range that the transaction wrote individually. The iterator is double-ended.
     pub(crate) fn keys(&self, (begin, end): (&[u8], &[u8])) -> impl DoubleEndedIterator<Item = &[u8]> {
         use std::ops::Bound::{Excluded, Included};
         let end = end.max(begin);
         self.keys.range::<[u8], _>((Included(begin), Excluded(end))).map(|(key, _)| key.as_slice())
     }
 
-    /// Returns whether the range overlaps one that a versionstamped key may fall into.
+    /// Returns whether a versionstamped key of this transaction might end up in the range.
     pub(crate) fn is_unreadable(&self, (begin, end): (&[u8], &[u8])) -> bool {
         self.unreadable.iter().any(|range| range.0.as_slice() < end && begin < range.1.as_slice())
     }

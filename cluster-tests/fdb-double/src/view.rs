@@ -1,5 +1,5 @@
-//! What a transaction reads: the store at its read version, merged with its own writes, with key selectors
-//! and ranges.
+//! What a transaction reads: the store at the transaction's read version, merged with the transaction's own
+//! writes. Also resolves key selectors and reads ranges.
 
 use std::cmp::Ordering;
 use std::iter::Peekable;
@@ -21,8 +21,8 @@ pub(crate) struct View<'v> {
     pub(crate) overlay: Option<&'v Overlay>,
 }
 
-/// FoundationDB's key selector: starts at the last key less than `key` (with `or_equal` also `key` itself)
-/// and moves `offset` keys forward.
+/// FoundationDB's key selector. It starts at the last key that is less than `key` (with `or_equal`: less than
+/// or equal to `key`), and moves `offset` keys forward.
 #[derive(Debug, Clone)]
 pub(crate) struct Selector {
     pub(crate) key: Vec<u8>,
@@ -95,8 +95,8 @@ impl View<'_> {
         }
     }
 
-    /// Resolves a selector to a key; the empty key if it is before the first one, [`END`] if it is after the
-    /// last one.
+    /// Resolves a selector to a key. Returns the empty key if the selector points before the first key, and
+    /// [`END`] if it points after the last key.
     pub(crate) fn resolve(&self, selector: &Selector) -> Result<Vec<u8>, Code> {
         let Selector { key, or_equal, offset } = selector;
         let border = if *or_equal { crate::history::after(key) } else { key.clone() };
@@ -117,8 +117,8 @@ impl View<'_> {
         Ok(found)
     }
 
-    /// Returns the first pairs of the range, and whether a limit was reached. A reached limit does not imply
-    /// that more pairs follow.
+    /// Returns the first pairs of the range, and whether a limit was reached. A limit can be reached even if
+    /// no more pairs follow.
     pub(crate) fn range(
         &self,
         range: (&[u8], &[u8]),
@@ -136,7 +136,8 @@ impl View<'_> {
     }
 }
 
-/// Merges stored keys and own writes in the given order, each key once.
+/// Merges the stored keys with the keys that the transaction wrote, in the given order and without
+/// duplicates.
 fn merge<'m>(
     overlay: &Overlay,
     (mut beneath, mut own): (
@@ -183,7 +184,7 @@ mod tests {
         let resolve = |key: &str, or_equal, offset| {
             view.resolve(&Selector { key: key.into(), or_equal, offset }).expect("resolves")
         };
-        // First greater or equal, first greater, last less, last less or equal.
+        // The four selectors: first greater or equal, first greater, last less, and last less or equal.
         assert_eq!((resolve("d", false, 1), resolve("d", true, 1)), (b"d".to_vec(), b"f".to_vec()));
         assert_eq!((resolve("d", false, 0), resolve("d", true, 0)), (b"b".to_vec(), b"d".to_vec()));
         assert_eq!((resolve("a", false, 3), resolve("c", false, 2)), (b"f".to_vec(), b"f".to_vec()));

@@ -1,5 +1,6 @@
-//! IMAP: the input gives the same commands or the same errors however it is split, no command exceeds its
-//! length limit, and a client can parse what is written back (ENVELOPE, BODYSTRUCTURE, names, dates).
+//! Fuzzes IMAP and checks three properties. The input gives the same commands or the same errors however it
+//! is split. No command exceeds its length limit. A client can parse what the server writes back (ENVELOPE,
+//! BODYSTRUCTURE, names, dates).
 //!
 //! Input: two octets of settings (what to test, and how to split the input), then a client's octets, a
 //! message, or a name.
@@ -110,7 +111,7 @@ impl Reader {
     }
 }
 
-/// Returns the length of the first command: it ends with the first line that opens no literal.
+/// Returns the length of the first command: a command ends with its first line that announces no literal.
 fn length(buffer: &[u8]) -> usize {
     let mut at = 0;
     loop {
@@ -124,7 +125,7 @@ fn length(buffer: &[u8]) -> usize {
     }
 }
 
-/// Checks what must be true of a parsed command, and formats it.
+/// Checks the invariants of a parsed command, and returns the command as text.
 fn sound(command: &Command) -> String {
     match command {
         Command::Fetch(fetch) => {
@@ -181,7 +182,8 @@ fn depth(key: &SearchKey) -> usize {
     }
 }
 
-/// Checks that a set is the same after formatting and parsing, and resolves to no more ranges than it has.
+/// Checks that a sequence set is unchanged by formatting and parsing, and that resolving it does not increase
+/// its number of ranges.
 fn set(set: &SequenceSet) {
     let text = set.to_string();
     assert_eq!(Cursor::new(text.as_bytes()).sequence_set().as_ref(), Ok(set));
@@ -211,7 +213,7 @@ fn name(octets: &[u8]) {
     }
 }
 
-/// Checks that ENVELOPE and both forms of BODYSTRUCTURE are one item each, which a client can parse.
+/// Checks that a client can parse ENVELOPE and both forms of BODYSTRUCTURE, each as exactly one item.
 fn shown(message: &[u8]) {
     let summary = Summary::from_message(message);
     let mut out = Vec::new();

@@ -1,6 +1,6 @@
-//! The log on a disk that loses power, is full, fails to sync, or is damaged. Everything that was
-//! acknowledged is recovered, and nothing else. From a damaged log a prefix is recovered, or opening it
-//! returns `Corrupt`; an entry is never torn.
+//! Fuzzes the log on a disk that loses power, is full, fails to sync, or is damaged. Everything that was
+//! acknowledged must be recovered, and nothing else. Opening a damaged log must either recover a prefix of it
+//! or return `Corrupt`. An entry must never be torn.
 //!
 //! Input: a sequence of appends, truncations and crashes, then damage; or the octets of one file.
 
@@ -48,7 +48,7 @@ enum Act {
     },
     /// Limits the free space of the disk to this many octets, or removes the limit.
     FreeSpace(Option<u16>),
-    /// An append with a write that stores only this many octets and fails.
+    /// Appends entries with a write that stores only `at` octets and then fails.
     CutWrite {
         entries: Vec<u16>,
         at: u16,
@@ -145,7 +145,8 @@ impl Story {
                 let entries = self.new_entries(&entries);
                 self.disk.cut_next_write(Some(usize::from(at)));
                 match self.append(entries.clone()) {
-                    // The write was shorter than `at` octets, or the fault hit a sync marker.
+                    // The append can succeed: the write may have been shorter than `at` octets, or the fault
+                    // may have hit a sync marker.
                     Ok(()) => self.entries.extend(entries),
                     Err(Error::DiskFull(_) | Error::Unavailable(_)) => {}
                     Err(error) => panic!("an append failed: {error}"),
@@ -199,7 +200,8 @@ impl Story {
         self.check();
     }
 
-    /// Closes the log and opens it again, on the disk that is left.
+    /// Closes the log and opens it again. If `disk` is given, the log is opened on that disk, which holds
+    /// what a crash has left.
     fn reopen(&mut self, disk: Option<SimulatedDisk>) {
         self.log = None;
         self.disk = disk.unwrap_or_else(|| self.disk.clone());
@@ -233,7 +235,7 @@ impl Story {
 
     /// Damages the files of a closed log, and checks what is recovered.
     fn damaged(&mut self, damage: &[Damage]) {
-        // The file of each entry's record, and where the record ends.
+        // For each entry, find the file that contains its record and the offset at which the record ends.
         let log = Log::open(self.config()).expect("nothing is damaged yet");
         let files: Vec<u64> = log.segments().iter().map(|segment| segment.first_index).collect();
         let first = log.first_index();
@@ -274,7 +276,7 @@ impl Story {
     }
 }
 
-/// Returns an entry without zero octets in its payload, so that no sector of it looks unwritten.
+/// Returns an entry without zero octets in its payload, so that no sector of the payload looks unwritten.
 fn entry(index: u64, term: u64, length: usize) -> Entry {
     let payload: Vec<u8> =
         (0..length as u64).map(|at| (at.wrapping_mul(7) ^ index ^ term) as u8 | 1).collect();
@@ -288,7 +290,7 @@ fn begins_with_unwritten_sector(file: &[u8], begin: usize) -> bool {
     sector > begin && file[begin..sector].iter().all(|octet| *octet == 0)
 }
 
-/// Applies the damage. Returns where it begins; `None` if it changes nothing.
+/// Applies the damage. Returns the position at which the damage begins, or `None` if the files are unchanged.
 fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
     let (Damage::Flip { file, .. }
     | Damage::Write { file, .. }
@@ -312,8 +314,8 @@ fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
             octets.iter_mut().skip(at).take(usize::from(*count)).for_each(|octet| *octet = 0);
         }
         Damage::Cut { at, .. } => octets.truncate(usize::from(*at)),
-        // The file is emptied, not deleted. `purge` deletes files in normal operation, and the log detects a
-        // missing file from the files next to it.
+        // Empty the file instead of deleting it. A deleted file is a different case: `purge` deletes files in
+        // normal operation, and the log detects a missing file from the neighbouring files.
         Damage::Remove { .. } => octets.clear(),
     }
     let same = before.iter().zip(octets.iter()).take_while(|(one, other)| one == other).count();
@@ -345,7 +347,7 @@ enum Piece {
 
 fn file(first_index: u64, is_last: bool, pieces: Vec<Piece>) {
     let mut octets = segment::header(first_index).to_vec();
-    // State before the first invalid piece.
+    // These variables describe the log up to the first invalid piece.
     let (mut next, mut term, mut sound) = (first_index, 0, true);
     let write = |octets: &mut Vec<u8>, index: u64, term: u64, length: u8, synced: u16| {
         let payload = Bytes::from(vec![length; usize::from(length)]);

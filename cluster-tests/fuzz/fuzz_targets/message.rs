@@ -24,7 +24,8 @@ use sterna_storage::types::Timestamp;
 
 fuzz_target!(|input: &[u8]| {
     let Some(([seed, position], message)) = wire::settings::<2>(input) else { return };
-    // A part of a few octets takes some hundred octets in the structure, and each check copies the text.
+    // The limit is high because a MIME part of a few octets takes several hundred octets in the parsed
+    // structure, and each check copies the text.
     memory::bounded(600 * message.len() + (256 << 10), || look_at(message, seed, position));
     memory::bounded(limits::REPORT_MEMORY_OCTETS, || reports::parse(message));
 });
@@ -83,7 +84,8 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
     let _ = (received::received_count(section), authors::authors(section));
 }
 
-/// Checks that every section that can be named is within the message, at the position that its part states.
+/// Checks that every section that a client can request is within the message, at the position that the parsed
+/// structure gives for its part.
 fn sections(message: &[u8], structure: &Structure<'_>) {
     let length = message.len() as u64;
     let within = |section: &Section| {
@@ -101,7 +103,7 @@ fn sections(message: &[u8], structure: &Structure<'_>) {
         within(&Section::Header).map(|range| range.end),
         within(&Section::Text).map(|range| range.start)
     );
-    // All paths of up to three levels, and a few that do not exist.
+    // Try all part paths of up to three levels, and a few paths that do not exist.
     let mut paths: Vec<Vec<u32>> = vec![vec![]];
     for _ in 0..3 {
         let longer = paths.iter().flat_map(|path| (0..5).map(|number| [&path[..], &[number]].concat()));
@@ -122,7 +124,7 @@ fn body<'m>(part: &Part<'_>, message: &'m [u8]) -> &'m [u8] {
     &message[part.body.start as usize..part.body.end as usize]
 }
 
-/// Checks that a part decodes to the same octets in pieces and at once.
+/// Checks that decoding a part in pieces gives the same octets as decoding it at once.
 fn decoded(part: &Part<'_>, message: &[u8], seed: u8) {
     let octets = body(part, message);
     let Some(whole) = decode_part(&part.encoding, octets) else { return };
@@ -174,8 +176,8 @@ fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
     let _ = Needle::new("a").is_in_field(&message[..header::length(message)], "subject");
 }
 
-/// Checks what a submission server changes: there is at least one Date and one Message-ID, no Bcc, and the
-/// body is the same.
+/// Checks a message after the changes that a submission server makes: it has at least one Date and one
+/// Message-ID, it has no Bcc, and its body is unchanged.
 fn cleaned(message: &[u8]) {
     let now = Timestamp::from_secs(1_700_000_000);
     let changes = cleanup::clean_up(message, "mx.example", now);
@@ -192,13 +194,13 @@ fn cleaned(message: &[u8]) {
     }
 }
 
-/// Checks the form for servers that accept only ASCII: its header is ASCII.
+/// Checks that the header is ASCII after the message is converted for servers that accept only ASCII.
 fn converted(message: &[u8]) {
     let converted = seven_bit::to_seven_bit(message);
     assert!(converted[..header::length(&converted)].is_ascii());
 }
 
-/// Checks that a delivery report that quotes text from the message always has three parts.
+/// Checks that a delivery report always has three parts, whatever text it quotes from the message.
 fn reported(message: &[u8]) {
     let section = &message[..header::length(message)];
     let words = String::from_utf8_lossy(&message[message.len() / 2..]);

@@ -28,7 +28,8 @@ const MESSAGES: [&[u8]; 5] = [
 
 fuzz_target!(|input: &[u8]| {
     let Some(([settings, seed], wire)) = wire::settings::<2>(input) else { return };
-    // The shortest command can return a listing of all five messages, or one message.
+    // The limit is high because even the shortest command can return a whole message, or a listing of all
+    // five messages.
     let bound = 64 * wire.len() + (128 << 10);
     let run = |cut| memory::bounded(bound, || Dialogue::new(settings).run(wire, cut));
     let whole = run(Cut::Whole);
@@ -87,8 +88,8 @@ impl Dialogue {
         said
     }
 
-    /// Checks that there is exactly one reply per line: `+OK`, `-ERR` or a challenge, and after `+OK` a
-    /// listing or nothing.
+    /// Checks that each line gets exactly one reply: `+OK`, `-ERR` or a challenge. Only `+OK` may be followed
+    /// by a listing.
     fn reply_is_sound(&mut self) {
         let said = self.said();
         let mut lines = replies::lines(&said);

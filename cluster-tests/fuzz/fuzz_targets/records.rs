@@ -1,5 +1,5 @@
-//! All stored formats: any input decodes to a value or an error, a value is the same after encoding and
-//! decoding, and the memory that decoding takes is proportional to the input.
+//! Fuzzes all stored formats and checks three properties. Any input decodes to a value or an error. A value
+//! is unchanged by encoding and decoding. The memory that decoding takes is proportional to the input.
 //!
 //! Input: one octet that selects the decoder, then its input.
 
@@ -22,8 +22,8 @@ fuzz_target!(|input: &[u8]| {
     let octets = Bytes::copy_from_slice(octets);
     let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
-    // The largest decoded values take a few hundred octets of memory per stored octet. The constant term is
-    // for a frame, which takes as much memory as its stated length.
+    // The largest decoded values take a few hundred octets of memory per stored octet. The constant term
+    // allows for a frame, because decoding a frame allocates the length that the frame states.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
 });

@@ -1,5 +1,5 @@
 //! Whole IMAP sessions on a mail store in memory, each with its own account. Every command gets a response, a
-//! client can parse everything that is sent, and its view of the mailbox stays consistent.
+//! client can parse everything that is sent, and the client's view of the mailbox stays consistent.
 //!
 //! Input: one octet of settings (the first commands), then what the client sends.
 
@@ -27,7 +27,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// Number of sessions after which the store is replaced, because it keeps everything that was ever written.
+/// Number of sessions after which the store is replaced, because the store keeps everything that was ever
+/// written.
 const SESSIONS: u32 = 500;
 
 /// Messages in every INBOX.

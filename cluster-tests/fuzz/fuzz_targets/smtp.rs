@@ -27,7 +27,7 @@ static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
 fuzz_target!(|input: &[u8]| {
     let Some(([role, policy, seed], wire)) = wire::settings::<3>(input) else { return };
     LazyLock::force(&NOW);
-    // Behind a load balancer the same octets begin with a PROXY header.
+    // Also parse the input as a PROXY header, which is how a connection through a load balancer begins.
     net::check_proxy_header(wire);
     match role % 4 {
         0 => server(Role::Mx, policy, seed, wire),
@@ -67,9 +67,9 @@ struct Dialogue {
     /// Octets received so far.
     received: usize,
     events: Vec<Event>,
-    /// Where the text of the current message began, if it is sent by DATA.
+    /// Offset in the input at which the text of the current message began, if the message is sent by DATA.
     text: Option<usize>,
-    /// Number of decisions of the policy so far.
+    /// Number of decisions that the policy has made so far.
     asked: u8,
 }
 
@@ -122,17 +122,18 @@ impl Dialogue {
         self.received - self.input.len()
     }
 
-    /// Runs the session until it needs more input. Returns whether it is still open.
+    /// Runs the session until it needs more input. Returns whether the session is still open.
     fn take_all(&mut self, wire: &[u8], octets: bool) -> bool {
         loop {
             let step = self.session.handle(&mut self.input, *NOW);
             let said = self.heard();
             let mut text = None;
             if octets && (said || matches!(step, Step::AcceptMessage(_))) {
-                // When the input arrives octet by octet, the reply to a message text is sent exactly at its
-                // end.
+                // When the input arrives octet by octet, the server replies to a message text right after the
+                // text's last octet.
                 text = self.text.take().map(|begin| &wire[begin..self.consumed()]);
-                // If a text is far beyond the limit, the server closes the connection before its end.
+                // If a message text is far beyond the size limit, the server closes the connection before the
+                // text ends.
                 if let (Some(text), false) = (text, matches!(step, Step::Close)) {
                     assert_eq!(end_of_text(text), Some(text.len()), "the message has another length");
                 }
@@ -189,7 +190,7 @@ impl Dialogue {
         self.said(&said);
     }
 
-    /// The policy. It accepts most things, and rejects some if the settings say so.
+    /// Decides as the policy. Accepts most requests, and rejects some if the fuzzer's settings ask for that.
     fn verdict(&mut self, code: u16) -> Result<(), Reply> {
         self.asked = self.asked.wrapping_add(1);
         let refused = self.policy & 0x80 != 0 && self.asked.wrapping_mul(self.policy | 1) & 0x30 == 0;
@@ -229,7 +230,7 @@ impl Dialogue {
         }
     }
 
-    /// Checks that a client that only makes errors is disconnected.
+    /// Checks that the server disconnects a client that sends nothing but invalid commands.
     fn check_bounds(&self) {
         let said = self.events.iter().filter_map(|event| match event {
             Event::Said(text) => Some(text.as_bytes()),
@@ -247,7 +248,7 @@ impl Dialogue {
     }
 }
 
-/// Returns where a text ends, including its final dot: at the first CRLF.CRLF. The CRLF that ends the DATA
+/// Returns the offset after the first CRLF.CRLF, which ends a message text. The CRLF that ends the DATA
 /// command may be the start of that sequence.
 fn end_of_text(text: &[u8]) -> Option<usize> {
     if text.starts_with(b".\r\n") {
@@ -256,8 +257,8 @@ fn end_of_text(text: &[u8]) -> Option<usize> {
     text.windows(5).position(|window| window == b"\r\n.\r\n").map(|at| at + 5)
 }
 
-/// Returns the message of a text: without its final dot and without dot-stuffing, with complete line endings, and
-/// without NUL. A bare CR ends a line at submission; elsewhere it is removed.
+/// Converts the text sent by DATA to the expected message: removes the final dot, dot-stuffing and NUL
+/// octets, and completes line endings. On submission a bare CR ends a line; in other roles it is removed.
 fn plain(text: &[u8], role: Role) -> Vec<u8> {
     let text = &text[..text.len() - 3];
     let (mut plain, mut line_start) = (Vec::new(), true);

@@ -1,8 +1,8 @@
 //! Checks that clients can parse what a server sends, without any of the server's own code.
 
 /// Checks SMTP replies (RFC 5321 §4.2): lines of a code, a separator and text, ended by CRLF, at most 512
-/// octets each. All lines of a reply have the same code, and only the last one has a space after it. Returns
-/// the codes.
+/// octets each. All lines of a reply have the same code, and only the last line has a space after the code.
+/// Returns the codes.
 pub fn smtp(output: &[u8]) -> Vec<u16> {
     let mut codes = Vec::new();
     let mut open: Option<u16> = None;
@@ -30,8 +30,8 @@ pub fn smtp(output: &[u8]) -> Vec<u16> {
 pub fn lines(output: &[u8]) -> impl Iterator<Item = &[u8]> {
     assert!(output.is_empty() || output.ends_with(b"\r\n"), "an output that ends within a line");
     output.strip_suffix(b"\r\n").into_iter().flat_map(|all| {
-        // Splits at CRLF only: a bare CR or LF is an error of its line, which `smtp` and the other checks
-        // detect.
+        // Split at CRLF only. A bare CR or LF then stays inside its line, where `smtp` and the other checks
+        // report it as an error.
         let mut rest = Some(all);
         std::iter::from_fn(move || {
             let text = rest?;
@@ -47,7 +47,7 @@ pub fn lines(output: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Parses one parenthesized or plain item of an IMAP response (RFC 9051 §9): atoms and numbers, quoted
-/// strings, literals, lists. Returns what follows it; panics if no client could parse it.
+/// strings, literals, lists. Returns the text that follows the item. Panics if the item is malformed.
 pub fn imap_item(text: &[u8], depth: usize) -> &[u8] {
     assert!(depth < 200, "nested deeper than any message is read");
     match text.first() {
@@ -125,8 +125,8 @@ fn fetch_items(text: &[u8]) {
     }
 }
 
-/// Parses the name of a FETCH item with its origin and its section, which may contain spaces, lists and
-/// strings.
+/// Parses the name of a FETCH item, including its section and origin. The section may contain spaces, lists
+/// and strings.
 fn fetch_name(text: &[u8]) -> &[u8] {
     let end = text.iter().position(|octet| b" [".contains(octet)).unwrap_or(text.len());
     let has_section = [&b"BODY"[..], b"BINARY", b"BINARY.SIZE"].contains(&&text[..end]);
@@ -148,7 +148,8 @@ fn shown(text: &[u8]) -> String {
     text[..text.len().min(80)].escape_ascii().to_string()
 }
 
-/// A client that applies what the server reports, and checks that it is consistent.
+/// A client that applies the server's responses to its own state, and checks that the responses are
+/// consistent.
 #[derive(Debug, Default)]
 pub struct ImapClient {
     /// Messages in the open mailbox.
@@ -214,15 +215,15 @@ impl ImapClient {
                 assert!((1..=self.exists).contains(&number), "FETCH of {number} of {}", self.exists);
                 fetch_items(rest);
             }
-            // By UID.
+            // UIDFETCH names the message by UID, so there is no sequence number to check.
             b"UIDFETCH" => fetch_items(rest),
             _ => panic!("{}", shown(text)),
         }
     }
 }
 
-/// Returns the length of the first response, up to the line end that opens no literal; `None` if it is
-/// incomplete.
+/// Returns the length of the first response, which ends with its first line that announces no literal.
+/// Returns `None` if the response is incomplete.
 fn response_length(said: &[u8]) -> Option<usize> {
     let mut at = 0;
     loop {
@@ -255,7 +256,7 @@ fn threads(mut text: &[u8]) {
     }
 }
 
-/// Returns how many numbers a sequence set has.
+/// Returns how many numbers a sequence set contains.
 fn set_length(text: &[u8]) -> u64 {
     let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("no number: {text}"));
     let ranges = std::str::from_utf8(text).expect("ASCII").split(',');

@@ -8,11 +8,11 @@ pub fn settings<const N: usize>(input: &[u8]) -> Option<([u8; N], &[u8])> {
 /// How the input is cut.
 #[derive(Debug, Clone, Copy)]
 pub enum Cut {
-    /// Not at all.
+    /// The input arrives in one piece.
     Whole,
-    /// Into single octets.
+    /// The input arrives octet by octet.
     Octets,
-    /// Into pieces of lengths that depend on the seed: many short ones, some long ones.
+    /// The input arrives in pieces, many short and some long. Their lengths depend on the seed.
     Pieces(u8),
 }
 

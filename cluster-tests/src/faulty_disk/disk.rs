@@ -31,13 +31,13 @@ impl Disk {
         Ok(Self { state, folder, session: Some(session) })
     }
 
-    /// Returns the mount point. Only programs that run on the disk may access it: the test's process serves
-    /// the requests and would wait for itself.
+    /// Returns the mount point. Only child processes may access it. The test's own process serves the FUSE
+    /// requests, so it would deadlock.
     pub fn path(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Empties the disk. No program may run on it.
+    /// Empties the disk. No program may be running on the disk at that time.
     pub fn format(&self) {
         self.state.lock().format();
     }
@@ -49,7 +49,8 @@ impl Disk {
         plan: DiskFaults,
         start: impl FnOnce(&Path) -> io::Result<Child>,
     ) -> io::Result<Child> {
-        // The program's requests wait for this lock until its process id is known.
+        // Hold the lock until the program's process id is known, so that the program's requests wait until
+        // then.
         let mut state = self.state.lock();
         let child = start(self.path())?;
         state.begin(plan, Pid::from_child(&child));
@@ -98,13 +99,13 @@ impl Disk {
         self.state.lock().keep_power();
     }
 
-    /// Returns the operations since the last call.
+    /// Returns the counts of disk operations since the last call.
     pub fn take_tally(&self) -> Tally {
         std::mem::take(&mut self.state.lock().tally)
     }
 }
 
-/// A disk that answers no writes.
+/// Guard that blocks the disk's writes and syncs until it is dropped.
 pub struct Frozen<'a>(&'a Disk);
 
 impl Drop for Frozen<'_> {
@@ -117,7 +118,8 @@ impl Drop for Frozen<'_> {
 impl Drop for Disk {
     fn drop(&mut self) {
         if let Some(session) = self.session.take() {
-            // A program that still runs keeps it mounted; then the test has already failed and reported why.
+            // Unmounting fails only if a program still uses the disk. In that case the test has already
+            // failed and reported why.
             let _ = session.umount_and_join();
         }
     }

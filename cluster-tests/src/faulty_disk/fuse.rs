@@ -1,5 +1,5 @@
-//! Answers the kernel's FUSE requests from a volume. The kernel caches nothing: each read and write comes
-//! here.
+//! Answers the kernel's FUSE requests from a volume. The kernel caches nothing: every read and write reaches
+//! this module.
 
 use std::ffi::OsStr;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Server {
         })
     }
 
-    /// Handles a request at once, or when the disk works again.
+    /// Handles a request at once or, if the disk is frozen, when it is unfrozen.
     fn handle(&self, request: impl FnOnce(&Self) + Send + 'static) {
         let mut state = self.0.lock();
         if let Some(held) = &mut state.held {
@@ -142,7 +142,7 @@ fn tell_attributes(reply: ReplyAttr, outcome: Result<FileAttr, Errno>) {
 
 impl Filesystem for Server {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> std::io::Result<()> {
-        // The kernel may grant less; then there are more requests.
+        // The kernel may allow only a smaller size, which merely causes more requests.
         let _ = config.set_max_write(WRITE_OCTETS);
         Ok(())
     }

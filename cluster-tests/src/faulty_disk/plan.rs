@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use fuser::Errno;
 
-/// An operation that changes the disk or makes data durable. Each is counted; reads are not.
+/// An operation that changes the disk or makes data durable. Actions are counted; reads are not actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
     /// Write to a file.
@@ -48,7 +48,7 @@ pub enum Failure {
     /// The action returns an error and has no effect. If it is a sync, the data that it should have written
     /// is lost.
     Error(Errno),
-    /// Half of the data is written. Further planned failures return the error.
+    /// Only half of the data is written. If the fault repeats, the following writes return this error.
     Short(Errno),
 }
 
@@ -61,7 +61,7 @@ pub struct Fault {
     pub at: u64,
     /// Number of consecutive failures.
     pub times: u64,
-    /// How they fail.
+    /// How the actions fail.
     pub failure: Failure,
 }
 
@@ -71,7 +71,7 @@ pub struct DiskFaults {
     /// Cuts the power at this action, counted from 1. The seed decides whether the action is still carried
     /// out; the program never gets its result.
     pub cut_at: Option<u64>,
-    /// Seed for everything that is not planned.
+    /// Seed for all random choices, such as which unsynced data survives a power cut.
     pub seed: u64,
     /// A fault of the disk.
     pub fault: Option<Fault>,

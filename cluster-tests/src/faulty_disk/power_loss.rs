@@ -1,4 +1,5 @@
-//! Simulates a power loss: everything that was synced remains, and any part of the rest.
+//! Simulates a power loss: everything that was synced remains, and any part of the unsynced changes may be
+//! lost.
 //!
 //! - Contents of files: as `sterna_storage::simulation::file` describes.
 //! - Names that were created, removed or renamed since their folder's last sync may be lost: half of the time
@@ -15,7 +16,7 @@ use sterna_storage::simulation::file::PowerLoss;
 use super::volume::{Inode, ROOT, Volume};
 
 impl Volume {
-    /// Cuts the power. What remains is durable.
+    /// Cuts the power. Everything that survives the cut becomes durable.
     pub(super) fn lose_power(&mut self, random: &mut StdRng) {
         let (names_in_order, loss) = (random.random_bool(0.5), PowerLoss::random(random));
         self.lose_names(names_in_order, &loss, random);
@@ -24,7 +25,8 @@ impl Volume {
         self.forget_unnamed();
     }
 
-    /// Ends a killed process without a power loss: the kernel keeps everything that it was given.
+    /// Handles the end of a killed process without a power loss: the kernel keeps everything that the process
+    /// has written.
     pub(super) fn keep_all(&mut self) {
         self.forget_unnamed();
     }
@@ -40,14 +42,14 @@ impl Volume {
         }
     }
 
-    /// Frees files and folders that no name refers to, now or after a power loss.
+    /// Frees the files and folders that have no name, and that cannot get a name back through a power loss.
     fn forget_unnamed(&mut self) {
         let named = self.named();
         self.files.retain(|number, _| named.contains(number));
         self.folders.retain(|number, _| named.contains(number));
     }
 
-    /// Returns the files and folders that a name refers to, now or after a power loss.
+    /// Returns the files and folders that have a name, or that could get a name back through a power loss.
     pub(super) fn named(&self) -> BTreeSet<Inode> {
         let (mut reached, mut ahead) = (BTreeSet::new(), vec![ROOT]);
         while let Some(number) = ahead.pop() {

@@ -137,12 +137,13 @@ impl State {
         body(&mut self.volume, failure)
     }
 
-    /// Cuts the power: kills the program before the action returns, so that it cannot report the result.
+    /// Cuts the power: kills the program before the action returns, so that the program cannot report the
+    /// result.
     fn cut(&mut self) {
         self.has_power = false;
         if let Some(victim) = self.victim {
-            // It may have exited by itself, but its process id stays reserved until the test has waited for
-            // it.
+            // The program may have exited already. The signal cannot hit another process, because the id
+            // stays reserved until the test has waited for the program.
             let _ = kill_process(victim, Signal::KILL);
         }
     }

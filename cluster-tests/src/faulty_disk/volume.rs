@@ -23,7 +23,7 @@ pub(super) enum Kind {
 pub(super) struct Folder {
     /// The names that readers see.
     pub(super) now: BTreeMap<OsString, Inode>,
-    /// The names without changes that are not durable yet.
+    /// The durable names: what remains if all unsynced changes are lost.
     pub(super) durable: BTreeMap<OsString, Inode>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct Folder {
 pub(super) enum NameChange {
     Link(Place, Inode),
     Unlink(Place),
-    /// Atomic, also after a power loss.
+    /// A rename. It is atomic even across a power loss.
     Rename(Place, Place, Inode),
 }
 
@@ -46,13 +46,13 @@ pub(super) struct Volume {
     pub(super) unsynced_names: Vec<NameChange>,
     /// Capacity for all files together, in octets; `None` without a limit.
     pub(super) capacity: Option<u64>,
-    /// The kernel's lookup count of each file or folder, which it may still have open.
+    /// The kernel's lookup count for each file or folder that the kernel may still have open.
     known: BTreeMap<Inode, u64>,
     next: Inode,
 }
 
 impl NameChange {
-    /// Returns the file or folder that gets a name.
+    /// Returns the file or folder to which this change gives a name; `None` for an unlink.
     pub(super) fn number(&self) -> Option<Inode> {
         match self {
             Self::Link(_, number) | Self::Rename(_, _, number) => Some(*number),
@@ -132,7 +132,7 @@ impl Volume {
         self.forget_closed();
     }
 
-    /// Frees files that are not open and that no name can refer to again.
+    /// Frees the files that are neither open nor named, and that cannot get a name back through a power loss.
     fn forget_closed(&mut self) {
         let named = self.named();
         let Self { files, known, .. } = self;
@@ -212,7 +212,8 @@ impl Volume {
         }
     }
 
-    /// Makes the folder's names durable, and those of folders that are connected with it by a rename.
+    /// Makes the names in the folder durable. Does the same for every folder that shares an unsynced rename
+    /// with this folder.
     pub(super) fn sync_folder(&mut self, folder: Inode) -> Result<(), Errno> {
         self.folder(folder)?;
         let mut folders = BTreeSet::from([folder]);

@@ -16,9 +16,9 @@ pub enum Fault {
     /// 500 with the code InternalError; the request is not executed.
     InternalError,
     /// 404, as from a proxy while the service behind it starts; the request is not executed. Not in
-    /// [`Self::ALL`], because retries do not hide it.
+    /// [`Self::ALL`], because the client cannot overcome it by retrying.
     NotThere,
-    /// This status and error code; the request is not executed. Not in [`Self::ALL`] either.
+    /// This status and error code; the request is not executed. Not in [`Self::ALL`].
     Refused(u16, &'static str),
     /// No response; the request is not executed.
     NoAnswer,
@@ -34,7 +34,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// All faults that the client overcomes by retrying. The delay is 100 ms.
+    /// All faults that the client overcomes by retrying. The delay of [`Self::Slow`] is 100 ms.
     pub const ALL: [Self; 7] = [
         Self::SlowDown,
         Self::InternalError,
@@ -45,7 +45,8 @@ impl Fault {
         Self::LostAnswer,
     ];
 
-    /// Faults of an overloaded service, except for [`Self::NoAnswer`], which takes a request's whole timeout.
+    /// Returns the faults of an overloaded service. Leaves out [`Self::NoAnswer`], because that fault makes a
+    /// request wait for its whole timeout.
     pub fn common(slow: Duration) -> [Self; 6] {
         [
             Self::SlowDown,
@@ -58,7 +59,7 @@ impl Fault {
     }
 }
 
-/// The server's faults. They can be changed while it runs.
+/// The server's faults. They can be changed while the server runs.
 #[derive(Debug, Default)]
 pub struct S3Faults {
     state: Mutex<State>,
@@ -85,7 +86,7 @@ impl S3Faults {
         self.state.lock().next.len()
     }
 
-    /// From now on each request meets one of the faults with this probability.
+    /// From now on, injects one of the faults into each request with this probability.
     pub fn chance(&self, seed: u64, probability: f64, faults: &[Fault]) {
         self.state.lock().chance = Some((StdRng::seed_from_u64(seed), probability, faults.to_vec()));
     }
@@ -102,7 +103,7 @@ impl S3Faults {
         self.state.lock().is_away = away;
     }
 
-    /// Whether it is unavailable.
+    /// Returns whether the server is unavailable.
     pub fn is_away(&self) -> bool {
         self.state.lock().is_away
     }
@@ -116,18 +117,18 @@ impl S3Faults {
         self.state.lock().ignores_conditions
     }
 
-    /// Returns the number of requests of this kind, including failed ones, but not those while the server was
-    /// unavailable.
+    /// Returns the number of requests of this kind. Failed requests are counted, except those that arrived
+    /// while the server was unavailable.
     pub fn asked(&self, kind: RequestKind) -> u64 {
         self.state.lock().asked.get(&kind).copied().unwrap_or(0)
     }
 
-    /// Returns the number of requests that met a fault.
+    /// Returns the number of requests into which a fault was injected.
     pub fn failed(&self) -> u64 {
         self.state.lock().failed
     }
 
-    /// Counts a request and returns its fault.
+    /// Counts a request, and returns the fault to inject into it, if any.
     pub(super) fn meet(&self, kind: RequestKind) -> Option<Fault> {
         let mut state = self.state.lock();
         if state.is_away {

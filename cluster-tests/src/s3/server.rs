@@ -46,7 +46,7 @@ impl fmt::Debug for S3Server {
     }
 }
 
-/// Makes the server reset a connection.
+/// An error that makes the server reset the connection.
 #[derive(Debug)]
 struct Broken;
 
@@ -81,7 +81,7 @@ impl S3Server {
         Self { address, plan, uploads, folder, runtime: Some(runtime) }
     }
 
-    /// Returns its URL.
+    /// Returns the server's URL.
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.address)
     }
@@ -126,7 +126,8 @@ async fn accept(listener: TcpListener, service: S3Service, plan: Arc<S3Faults>) 
     }
 }
 
-/// Sends responses immediately, and resets the connection when it is dropped.
+/// Configures the socket so that it sends responses without delay, and resets the connection when it is
+/// dropped.
 fn set_up(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     Ok(rustix::net::sockopt::set_socket_linger(stream, Some(Duration::ZERO))?)

@@ -18,7 +18,8 @@ pub(super) const MTU: u16 = 1500;
 /// All hosts are in one network of this prefix length.
 const PREFIX_LENGTH: u8 = 16;
 
-/// The host; clones share it. It disappears with its last clone and the last program that runs there.
+/// The host; clones share it. The host exists until its last clone is dropped and the last program on it has
+/// exited.
 #[derive(Debug, Clone)]
 pub struct Host {
     namespace: Arc<File>,
@@ -26,7 +27,8 @@ pub struct Host {
 }
 
 impl Host {
-    /// Creates a host, and the device whose other end the router holds. Needs root.
+    /// Creates a host and its tun device. Returns the host, and the end of the device that the router uses.
+    /// Needs root.
     pub(super) fn create(address: Ipv4Addr) -> io::Result<(Self, SyncDevice)> {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "sh", "-c", "ip link set lo up && echo ready && exec cat"]);
@@ -47,12 +49,13 @@ impl Host {
         Ok((host, device))
     }
 
-    /// Returns its address.
+    /// Returns the host's address.
     pub fn address(&self) -> Ipv4Addr {
         self.address
     }
 
-    /// Runs `work` on this host, in a thread of its own. The threads and programs that it starts stay there.
+    /// Runs `work` on this host, in a thread of its own. Threads and programs that `work` starts also run on
+    /// this host.
     pub fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         let inside = || {
             let kind = Some(LinkNameSpaceType::Network);

@@ -27,7 +27,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// Nothing arrives.
+    /// A link that loses every packet.
     pub const CUT: Self = Self { delay: Duration::ZERO, loss: 1.0 };
 }
 
@@ -116,14 +116,14 @@ impl Ways {
                 self.deliver(to, packet);
             } else {
                 let packet = Packet { to, due: Instant::now() + link.delay, octets: packet.into() };
-                // Fails only while the router stops.
+                // Sending fails only while the router is stopping.
                 let _ = delayed.send(packet);
             }
         }
     }
 
     async fn deliver_later(self: Arc<Self>, mut arriving: mpsc::UnboundedReceiver<Packet>) {
-        // The number keeps the order of packets with the same delay.
+        // The sequence number in the key keeps packets with the same due time in order.
         let (mut waiting, mut number) = (BTreeMap::<(Instant, u64), Packet>::new(), 0_u64);
         loop {
             let next = waiting.first_key_value().map(|((due, _), _)| *due);

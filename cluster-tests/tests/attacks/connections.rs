@@ -10,10 +10,12 @@ use sterna_cluster_tests::server::Service;
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Start of a TLS record that announces a ClientHello of 512 octets, with the first few of them.
+/// Start of a TLS record that announces a ClientHello of 512 octets, and contains only the first few of these
+/// octets.
 const HALF_A_HELLO: &[u8] = &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
 
-/// The clients send each octet long before an idle timeout would expire.
+/// The clients send octets so often that no idle timeout expires. The server must close their connections
+/// nevertheless.
 #[test]
 fn slow_logins_and_half_open_handshakes_time_out() {
     let settings = "[limits]\ncommand_timeout_seconds = 15\nlogin_timeout_seconds = 15\n";
@@ -35,7 +37,8 @@ fn slow_logins_and_half_open_handshakes_time_out() {
     half_open.join(port(Service::Pop3), (100, sources), true, &[b"STLS\r\n", HALF_A_HELLO]);
     assert_eq!((slow.len(), half_open.len()), (5_000, 1_000));
     fixture.print(&format!("resident with all of them: {} MiB", fixture.process.resident_octets() >> 20));
-    // The slow clients are closed after 15 seconds, the handshakes after `TLS_HANDSHAKE`.
+    // The server closes the slow clients after 15 seconds, and the unfinished handshakes after
+    // `TLS_HANDSHAKE`.
     slow.wait_until_closed(b"N", Duration::from_secs(90));
     half_open.wait_until_closed(b"", Duration::from_secs(90));
     fixture.finish();
@@ -53,7 +56,7 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
     assert_eq!((crowd.greeted_with("220 "), crowd.greeted_with("421 4.3.2")), (100, 600));
     assert_eq!((crowd.greeted_with("+OK"), crowd.greeted_with("-ERR [SYS/TEMP]")), (100, 200));
     drop(crowd);
-    // Connections that are closed immediately.
+    // Open connections and close them immediately.
     for service in [Service::Mx, Service::Submissions, Service::Imap, Service::Imaps, Service::Pop3s] {
         let mut crowd = ManyConnections::default();
         crowd.join(fixture.server.port(service), (400, 0..40), false, &[]);

@@ -21,10 +21,12 @@ fn connection_flood_leaves_descriptors_for_stores() {
     crowd.join(server.port(Service::Mx), (500, 0..10), true, &[]);
     let served = crowd.greeted_with("* OK") + crowd.greeted_with("220");
     let refused = crowd.greeted_with("* BYE [UNAVAILABLE]") + crowd.greeted_with("421 4.3.2");
-    // More connections than the limit may be greeted, because later ones evict idle ones of busier sources.
+    // More connections than the limit may get a greeting, because a new connection evicts an idle connection
+    // of a source that has more connections.
     assert!(served >= 298 && served + refused == 1000, "{served} served, {refused} refused");
     assert!(process.descriptors() < 600);
-    // The soft limit of 200 is exceeded, and mail is still accepted and read.
+    // The open connections exceed the server's initial soft limit of 200 descriptors, and mail can still be
+    // delivered and read.
     for number in 0..20 {
         early.ask("MAIL FROM:<a@elsewhere.test>", "250");
         early.ask("RCPT TO:<ann@example.test>", "250");

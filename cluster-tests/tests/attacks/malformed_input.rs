@@ -1,5 +1,5 @@
-//! Invalid input. Each case ends with the protocol's own error or a closed connection, within limits, while
-//! other clients are served and nothing is stored in part.
+//! Invalid input. In each case the server must reply with the protocol's own error or close the connection.
+//! It must also stay within its limits, keep serving other clients, and store no partial message.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, addre
 
 use crate::support::mail;
 
-/// Longest time that serving another client may take meanwhile, on a slow machine.
+/// Longest time that the server may take to serve another client during a test. It allows for a slow machine.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Checks that another client can deliver a message and read it by IMAP.
@@ -256,7 +256,8 @@ fn forbidden_octets_are_rejected() {
 #[test]
 fn incomplete_tls_handshakes_do_not_block_others() {
     let server = server();
-    // Start of a TLS record that announces a ClientHello of 512 octets, with the first few of them.
+    // Start of a TLS record that announces a ClientHello of 512 octets, and contains only the first few of
+    // these octets.
     let half = [0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
     let held: Vec<LineClient> = [Service::Submissions, Service::Imaps, Service::Pop3s]
         .into_iter()
@@ -278,7 +279,7 @@ fn incomplete_tls_handshakes_do_not_block_others() {
         wire.expect_after(reply);
         wire.send(&half);
         drop(wire);
-        // Not TLS at all.
+        // Send data that is not TLS at all.
         let mut wire = LineClient::connect(server.port(service));
         wire.line();
         wire.send_line(command);
@@ -317,7 +318,7 @@ fn interrupted_delivery_stores_nothing() {
     let server = server();
     let transaction = "EHLO client.example\r\nMAIL FROM:<a@elsewhere.test>\r\nRCPT TO:<ann@example.test>\r\nDATA\r\n\
                        Subject: cut\r\n\r\nHello.\r\n.\r\n";
-    // Every position near the end, and every seventh one before.
+    // Cut the transaction at every position near its end, and at every seventh position before that.
     let cuts = (0..transaction.len()).filter(|cut| cut % 7 == 0 || transaction.len() - cut < 12);
     for cut in cuts {
         let mut wire = LineClient::connect(server.port(Service::Mx));

@@ -1,5 +1,5 @@
-//! Clients with many IPv6 networks, as a provider assigns them to one customer. A load balancer announces their
-//! addresses.
+//! Clients that use many IPv6 networks, such as the range that a provider assigns to one customer. A load
+//! balancer announces the clients' addresses.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ fn many_small_networks_do_not_close_port() {
         let is_served = wire.try_line().is_ok_and(|greeting| greeting.starts_with("220"));
         (wire, is_served)
     };
-    // Each /48 may have 160 connections, so two of them fill the port.
+    // Each /48 may have 160 connections, so two /48 networks use up the port's connection limit.
     let (mut crowd, mut served) = (Vec::new(), 0);
     for number in 0..600 {
         let (wire, is_served) =

@@ -12,7 +12,7 @@ use crate::support::mail;
 
 const LINE: &str = "a line of forty octets, so many of them\r\n";
 
-/// Returns a message of 50,000,000 octets and a header.
+/// Returns a message with a header and 50,000,000 octets of text.
 fn large_message() -> String {
     format!("Subject: large\r\n\r\n{}", LINE.repeat(50_000_000 / LINE.len()))
 }
@@ -81,7 +81,8 @@ fn unread_pipelined_replies_close_connection() {
     crowds[1].join(port(Service::Mx), (50, 0..50), true, &[b"EHLO client.example\r\n"]);
     crowds[2].join(port(Service::Pop3), (20, 0..20), true, &[b"CAPA\r\n"]);
     let commands = ["c FETCH 1 BODY.PEEK[]\r\n", "EHLO client.example\r\n", "CAPA\r\n"];
-    // Each client sends commands for as long as the server accepts them, which soon ends.
+    // Each client sends commands for as long as the server accepts them. The server soon stops accepting
+    // them.
     wait_for("the end of those that do not read", || {
         for (crowd, command) in crowds.iter().zip(commands) {
             crowd.say(command.repeat(100).as_bytes());

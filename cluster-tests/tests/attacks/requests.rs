@@ -8,7 +8,8 @@ use sterna_cluster_tests::server::address;
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Returns messages that are as expensive as their format allows, each with a word by which it is found.
+/// Returns messages that are as expensive to process as their format allows. Each comes with a word that a
+/// search finds in it.
 fn bombs() -> Vec<(&'static str, String)> {
     let mut deep = String::from("MIME-Version: 1.0\r\n");
     for depth in 0..20_000 {
@@ -159,7 +160,7 @@ fn list_with_many_wildcards_does_not_block_others() {
     let listed = mail::command(&mut wire, "LIST \"\" \"*%*%*%*%*%*%*%*\"").len();
     assert_eq!(listed, all);
     fixture.print(&format!("*%*%*%*: {:?}", begin.elapsed()));
-    // Patterns that almost match for as long as possible.
+    // This pattern almost matches, so it causes as much backtracking as possible.
     let pattern = "*a".repeat(40) + "b";
     let begin = Instant::now();
     assert_eq!(mail::command(&mut wire, &format!("LIST \"\" \"{pattern}\"")).len(), 0);

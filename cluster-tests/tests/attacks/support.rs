@@ -1,4 +1,4 @@
-//! A server under attack with a probe client, and limits for memory and response times.
+//! A server under attack, with a probe client. Also defines the limits for memory and response times.
 
 use std::time::Instant;
 
@@ -12,7 +12,7 @@ use sterna_cluster_tests::test_env::print_uncaptured;
 /// more.
 const RESIDENT_OCTETS: u64 = 400 << 20;
 
-/// Logins without TLS, as from a webmail server: the cipher is not what is tested here.
+/// Settings that allow logins without TLS, as from a webmail server. These tests are not about encryption.
 pub(super) const IN_THE_CLEAR: &str = "[login]\ntrusted_networks = [\"127.0.0.0/8\"]\n";
 
 /// A server under attack.
@@ -25,8 +25,7 @@ pub(super) struct AttackFixture {
 }
 
 impl AttackFixture {
-    /// Starts a server with the accounts `ann`, which attacks or is attacked, and `bob`, for the probe
-    /// client.
+    /// Starts a server with two accounts: `ann` attacks or is attacked, and `bob` is for the probe client.
     pub(super) fn begin(name: &'static str, settings: &str) -> Self {
         Self::with(name, &Options { settings: settings.to_owned(), ..Options::default() })
     }

@@ -9,7 +9,8 @@ use sterna_cluster_tests::server::{Options, Service};
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Sends chunk after chunk until the server closes the connection. Returns how many octets it accepted.
+/// Sends chunk after chunk until the server closes the connection. Returns how many octets the server
+/// accepted.
 fn pour(wire: &mut LineClient, chunk: &[u8], most: usize) -> usize {
     let mut sent = 0;
     let mut pour = || -> io::Result<()> {
@@ -19,7 +20,7 @@ fn pour(wire: &mut LineClient, chunk: &[u8], most: usize) -> usize {
         }
         Ok(())
     };
-    // The server may close the connection; the caller checks its reply.
+    // The server may close the connection; the caller checks the server's reply.
     let _ = pour();
     sent
 }
@@ -37,7 +38,7 @@ fn endless_message_is_rejected() {
         wire.ask("RCPT TO:<ann@example.test>", "250");
         wire.ask("DATA", "354");
         let sent = pour(&mut wire, chunk.as_bytes(), 64 << 20);
-        // The server reads up to four times the largest message; the sockets hold some more.
+        // The server reads up to four times the maximum message size, and the socket buffers hold some more.
         assert!(sent < 32 << 20, "{sent} octets were taken");
         let said = wire.until_closed();
         assert!(said.is_empty() || said == "552 5.3.4 Message too large\r\n", "{said}");
@@ -56,8 +57,8 @@ fn slow_messages_leave_memory_for_others() {
         b"RCPT TO:<ann@example.test>\r\n",
         b"DATA\r\n",
     ];
-    // The server reserves memory for the SIZE that each client announces, so some clients get none. The probe
-    // client's small message must still be accepted.
+    // The server reserves memory for the SIZE that each client announces, so no memory is left for some
+    // clients. The probe client's small message must still be accepted.
     crowd.join(fixture.server.port(Service::Mx), (400, 0..40), true, words);
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let literals: &[&[u8]] = &[login, b"b APPEND INBOX {50000000+}\r\n"];
@@ -77,7 +78,7 @@ fn oversized_literals_are_rejected_within_memory_limit() {
     let before = fixture.process.resident_octets();
     let chunk = vec![b'x'; 64 * 1024];
     // The first literal is too large for APPEND and does not wait for `+`, so the server reads and discards
-    // it. The second is larger still, and the server closes the connection.
+    // it. The second literal is so large that the server closes the connection.
     for (command, closes) in [("a APPEND INBOX {100000000+}", false), ("a APPEND INBOX {4000000000+}", true)]
     {
         let mut wire = mail::log_in(&fixture.server, "ann");
@@ -94,7 +95,7 @@ fn oversized_literals_are_rejected_within_memory_limit() {
             mail::command(&mut wire, "NOOP");
         }
     }
-    // Before login a client cannot make the server read that much.
+    // Before login, a client cannot make the server read a literal of this size.
     for command in ["a LOGIN {100000000+}", "a XYZZY {100000000+}", "a APPEND INBOX {100000000+}"] {
         let mut wire = LineClient::connect_from(source(1), fixture.server.port(Service::Imap));
         wire.expect("* OK");

@@ -1,4 +1,5 @@
-//! A restored backup of the metadata finds its message bodies, although most were deleted since.
+//! A restored backup of the metadata still finds its message bodies, although most of the messages were
+//! deleted after the backup.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -18,9 +19,10 @@ use super::server::{assert_messages, deliver, options, wait_until_packed};
 use super::support::BUCKET;
 use crate::support::mail;
 
-/// Longer than expunged messages are retained.
+/// A time that is longer than the retention period of expunged messages.
 const RETENTION: Duration = Duration::from_secs(17 * 24 * 60 * 60);
-/// Timeout for garbage collection, which runs every minute, after the mail store has released the bodies.
+/// Timeout for garbage collection, counted from when the mail store has released the bodies. Garbage
+/// collection runs every minute.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(240);
 
 fn stop(server: &mut TestServer) {
@@ -72,7 +74,7 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
 fn restored_backup_finds_mail_deleted_since() {
     let s3 = S3Server::start(&[BUCKET]);
     let mut server = TestServer::start_with(&["ann"], &options(&s3, ""));
-    // The last message of each 40 is long enough to become an object of its own.
+    // The last message in each batch of 40 is long enough to be stored as a separate object.
     for first in [0, 40] {
         deliver(&server, first..first + 39, 20_000);
         deliver(&server, first + 39..first + 40, 600_000);

@@ -1,5 +1,5 @@
-//! Every kind of request meets every kind of fault, alone and at random: nothing is lost, and nothing is left
-//! over.
+//! Injects every kind of fault into every kind of request, first one at a time and then at random. No body
+//! may be lost, and no object may be left over.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use sterna_storage::bodies::{BodyStoreConfig, RequestKind};
 
 use super::support::{BucketFixture, DOMAIN, commit, noise, owner, read, settings};
 
-/// Long enough for three parts.
+/// A body length that needs a multipart upload with three parts.
 const LONG: usize = 11 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,7 +60,7 @@ async fn bucket_requests_survive_every_fault() {
         assert_eq!(fixture.objects(), 0, "{fault:?}");
     }
     // If the response to the creation of an upload was lost, no process knows that upload, and it stays open.
-    // It has no parts and costs nothing.
+    // Such an upload has no parts and costs nothing.
     assert!(fixture.server.open_uploads() <= 2, "{}", fixture.server.open_uploads());
 }
 

@@ -1,5 +1,5 @@
-//! A cluster of three accepts mail at full rate while its bucket is unavailable, and its leader is killed and
-//! restarted meanwhile. In the end everything is packed, and each message exists once.
+//! A cluster of three accepts mail at full rate while its bucket is unavailable, even though the leader is
+//! killed and restarted during the outage. In the end everything is packed, and each message exists once.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -76,7 +76,7 @@ fn deliver(trio: &TestCluster, numbers: std::ops::Range<usize>) {
     });
 }
 
-/// Waits until no body waits for the bucket; their number must keep decreasing.
+/// Waits until no body is waiting to be packed. The number of waiting bodies must keep decreasing.
 fn await_packed(node: &TestServer) {
     let mut left = u64::MAX;
     while left > 0 {
@@ -84,10 +84,10 @@ fn await_packed(node: &TestServer) {
     }
 }
 
-/// Checks that INBOX contains exactly these messages, each complete and once.
+/// Checks that INBOX contains exactly these messages, each complete and without duplicates.
 fn assert_holds(node: &TestServer, account: &str, expected: impl Iterator<Item = usize>) {
     let mut expected: BTreeSet<usize> = expected.collect();
-    // A node that found the bucket unavailable tries it again within five seconds.
+    // A node that found the bucket unavailable probes the bucket again within five seconds.
     let messages = wait_for("the node to read from the bucket", || mail::messages_now(node, account));
     for found in messages {
         let (_, rest) = found.split_once("Subject: number ").expect("a message of this test");

@@ -1,4 +1,4 @@
-//! All machines are lost. The mail comes back from the bucket, with a copy of the cluster key.
+//! All machines are lost. The mail is recovered from the bucket, using a copy of the cluster key.
 
 use std::fs;
 
@@ -40,7 +40,7 @@ fn mail_of_lost_machines_is_recovered_from_bucket() {
     recover();
     assert_eq!(files(), written, "an interrupted command can be repeated");
 
-    // A new cluster, with bodies elsewhere.
+    // Start a new installation, which stores its bodies elsewhere.
     let server = TestServer::start(&["ann"]);
     let accounts = recovered["accounts"].as_array().expect("a list");
     let account = accounts.iter().find(|account| account["messages"] == MESSAGES).expect("ann's");

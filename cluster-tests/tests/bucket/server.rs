@@ -34,7 +34,7 @@ pub(super) fn message(number: usize, octets: usize) -> String {
     format!("Subject: number {number}\r\n\r\n{}\r\n", lines.join("\r\n"))
 }
 
-/// Delivers one message over an open connection. Returns the reply to its end.
+/// Delivers one message over an open connection. Returns the reply to the final dot.
 fn hand_in(wire: &mut LineClient, text: &str) -> String {
     wire.ask("MAIL FROM:<someone@elsewhere.test>", "250");
     wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
@@ -56,12 +56,12 @@ fn status(server: &TestServer) -> serde_json::Value {
     serde_json::from_str(&server.cli(&["bodies", "status", "--json"]).stdout).expect("JSON")
 }
 
-/// Returns the number of bodies that wait for the bucket.
+/// Returns the number of bodies that are waiting to be packed into the bucket.
 pub(crate) fn staged(server: &TestServer) -> u64 {
     status(server)["staged"].as_u64().expect("a number")
 }
 
-/// Waits until no body waits for the bucket.
+/// Waits until all bodies are packed into the bucket.
 pub(crate) fn wait_until_packed(server: &TestServer) {
     wait_for("packing", || (staged(server) == 0).then_some(()));
 }
@@ -225,7 +225,8 @@ fn kill_during_packing_keeps_each_message_once() {
 #[test]
 fn small_messages_share_bucket_writes() {
     let s3 = S3Server::start(&[BUCKET]);
-    // With a longer segment age the server writes only full segments, and one more for the remaining bodies.
+    // With a longer segment age the server writes only full segments, plus one last segment for the remaining
+    // bodies.
     let mut options = options(&s3, "");
     options.settings = options.settings.replace("segment_age_seconds = 1", "segment_age_seconds = 20");
     let server = TestServer::start_with(&["ann"], &options);

@@ -134,7 +134,7 @@ pub(crate) fn owner(uid: u32) -> Owner {
     Owner::Message { mailbox, uid }
 }
 
-/// Returns octets that do not compress, the same for the same seed.
+/// Returns incompressible octets. The same seed gives the same octets.
 pub(crate) fn noise(seed: u64, length: usize) -> Vec<u8> {
     use rand::{RngCore as _, SeedableRng as _};
     let mut octets = vec![0; length];

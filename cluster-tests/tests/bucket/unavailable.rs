@@ -61,8 +61,8 @@ async fn bodies_staged_during_outage_are_packed_once() {
     fixture.server.plan().set_away(false);
     let before = fixture.server.plan().asked(RequestKind::Put);
     assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, 51);
-    // One PUT is for the segment, one for the domain's key, and one for the long body unless it is uploaded
-    // in parts.
+    // Expect one PUT for the segment, one for the domain's key, and one for the long body unless that body is
+    // uploaded in parts.
     assert!(fixture.server.plan().asked(RequestKind::Put) - before <= 3);
     assert_eq!(fixture.bodies.pack_backlog().await.expect("counts").bodies, 0);
     let reopened = fixture.reopened(settings()).await;
@@ -77,7 +77,7 @@ async fn bodies_staged_during_outage_are_packed_once() {
 async fn unacknowledged_segment_upload_is_deleted() {
     use sterna_cluster_tests::s3::Fault;
     let fixture = BucketFixture::new(BodyStoreConfig { retry_timeout: Duration::ZERO, ..settings() }).await;
-    // The domain's key is uploaded first.
+    // Pack one body first, so that the domain's key is already uploaded.
     let first = fixture.bodies.write(super::support::DOMAIN, &noise(1, 1000)).await.expect("taken in");
     commit(&fixture.database, &first, owner(1)).await;
     fixture.bodies.pack_once().await.expect("packs");

@@ -37,7 +37,7 @@ fn curl_sends_and_reads_mail_over_all_protocols() {
     let imap = url("imap", Service::Imap, "/INBOX?SUBJECT%20curl");
     let found = curl(&server, "bob", &["--ssl-reqd", &imap], "").succeeded();
     assert_eq!(found.stdout.trim_end(), "* SEARCH 1 2");
-    // curl must know the size before it sends APPEND, so the message is a file.
+    // curl must know the size before it sends APPEND, so the message must come from a file.
     let file = server.authority().with_file_name("message");
     std::fs::write(&file, MESSAGE).expect("a writable folder");
     let file = file.to_str().expect("a UTF-8 path");

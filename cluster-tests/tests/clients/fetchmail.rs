@@ -1,4 +1,4 @@
-//! fetchmail over POP3 and IMAP, which passes the messages to a program.
+//! fetchmail retrieves messages over POP3 and IMAP, and passes them to a program.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -50,7 +50,7 @@ fn fetchmail_collects_mail_over_pop3_and_imap() {
         assert_eq!(text.matches("Subject: number").count(), 5, "{text}");
         assert_eq!(text.matches("\n.dots").count(), 5, "{text}");
         fs::remove_file(&taken).expect("a file");
-        // 1: there was no mail.
+        // Exit status 1 means that there was no mail.
         assert_eq!(run(&mut command).status.code(), Some(1));
     }
 }

@@ -28,7 +28,7 @@ fn radicale_checks_passwords_by_imap() {
     assert!(collections.contains("Calendar") && collections.ends_with("207"), "{collections}");
     let event = format!("{ann}/calendar/1.ics");
     assert_eq!(request(&ann, PASSWORD, &["--request", "PUT", "--data-binary", EVENT], &event), "201");
-    // The login in other letter case leads to the same account and the same calendar.
+    // A login name in different letter case leads to the same account and the same calendar.
     assert!(request("Ann@Example.TEST", PASSWORD, &[], &event).contains("SUMMARY:Lunch"));
     assert!(request(&address("bob"), PASSWORD, &[], &event).ends_with("403"));
     assert!(request(&ann, "wrong password", &[], &event).ends_with("401"));

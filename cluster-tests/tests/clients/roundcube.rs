@@ -7,7 +7,7 @@ use sterna_cluster_tests::webmail::WebProgram;
 
 use crate::support::mail;
 
-/// What WebDriver takes for the Enter key.
+/// WebDriver's code for the Enter key.
 const ENTER: char = '\u{E007}';
 
 #[test]

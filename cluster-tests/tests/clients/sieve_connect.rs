@@ -1,4 +1,4 @@
-//! sieve-connect: a ManageSieve client with STARTTLS, that verifies the certificate.
+//! sieve-connect, a ManageSieve client that uses STARTTLS and verifies the certificate.
 
 use std::process::Command;
 

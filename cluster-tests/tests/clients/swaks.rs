@@ -43,7 +43,7 @@ fn swaks_sends_mail_and_authenticates_only_over_tls() {
     }
     let refused = swaks(&server, Service::Submission, &[]).failed();
     assert!(refused.stdout.contains("<** 530"), "{}", refused.stdout);
-    // Without TLS, AUTH is neither offered nor accepted. Port 25 never accepts it.
+    // Without TLS, AUTH is neither offered nor accepted. Port 25 never accepts AUTH.
     let in_clear = with(&[], "PLAIN");
     swaks(&server, Service::Submission, &in_clear.iter().map(String::as_str).collect::<Vec<_>>()).failed();
     let on_mx = with(&["--tls"], "PLAIN");

@@ -5,7 +5,8 @@ use sterna_cluster_tests::transcript::play;
 
 use crate::support::mail;
 
-/// Plays the dialogues on one server with three messages for ann, which they do not remove.
+/// Plays the dialogues on one server that has three messages for ann. The dialogues do not remove these
+/// messages.
 fn play_all(files: &[&str]) {
     let server = TestServer::start(&["ann", "bob"]);
     for number in 1..=3 {

@@ -34,7 +34,7 @@ fn mail_survives_loss_of_any_node() {
         cluster.nodes[killed].run();
         send(&cluster, killed, one, format!("with node {} again", killed + 1));
     }
-    // The same without the leader, whichever node that is.
+    // Repeat the check with the leader killed, whichever node is the leader.
     let leader = cluster.leader("mail", 0);
     cluster.nodes[leader].kill();
     send(&cluster, (leader + 1) % 3, (leader + 2) % 3, "without the leader".into());
@@ -52,7 +52,8 @@ fn killed_node_leaves_its_delivery_to_another() {
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann"], &options);
-    // This server stops before the greeting of the first delivery, and before the last reply of the second.
+    // This remote server stalls before its greeting in the first delivery, and before its last reply in the
+    // second delivery.
     let listener = TcpListener::bind((remote, port)).expect("a free port");
     listener.set_nonblocking(true).expect("a socket");
     let begin = |subject: &str| {

@@ -11,7 +11,7 @@ use sterna_cluster_tests::server::{DOMAIN, Service, TestServer};
 
 use super::support::{assert_has, deliver};
 
-/// Longest time that a node may take to stop, even if no other node is running.
+/// Longest time that a node may take to shut down, even if no other node is running.
 const LONGEST_STOP: Duration = Duration::from_secs(12);
 
 /// Adds the test domain with the account `ann`.
@@ -65,7 +65,8 @@ fn voters_create_one_cluster_in_any_order() {
 fn empty_disk_replaces_lost_voter() {
     let mut cluster = three_voters();
     deliver(&cluster.nodes[1], "ann", "before");
-    // The first node of the list is the one that creates clusters, but it must not create another one here.
+    // The first node in the list is the one that creates the cluster. When it restarts with an empty data
+    // folder, it must not create a second cluster.
     cluster.nodes[0].kill();
     fs::remove_dir_all(cluster.nodes[0].data()).expect("removed");
     deliver(&cluster.nodes[1], "ann", "meanwhile");

@@ -1,11 +1,11 @@
-//! An account has one POP3 session in the whole cluster.
+//! An account can have only one POP3 session in the whole cluster.
 
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
 
-/// Returns the session, or the refusal.
+/// Logs in by POP3. Returns the session, or the server's error response.
 fn log_in(node: &TestServer) -> Result<LineClient, String> {
     let mut wire = LineClient::connect_tls(node.port(Service::Pop3s), node.authority());
     wire.expect("+OK");

@@ -103,8 +103,8 @@ fn copied_data_folder_is_reported_and_harmless() {
     assert_has(&cluster.nodes[0], "ann", &["the first stays".into()]);
 }
 
-/// Starts a cluster of three; the last node leaves before a fourth one becomes a voter. Also returns the
-/// folder of their bodies.
+/// Starts a cluster of three nodes, lets the third node leave, and then adds a fourth node as a voter.
+/// Returns the cluster, the fourth node, and the shared folder of bodies.
 fn joined_by_a_fourth(leave: impl FnOnce(&mut TestServer)) -> (TestCluster, TestServer, TempDir) {
     let (options, bodies) = shared_bodies();
     let mut cluster = TestCluster::start_with(&["ann"], &options);
@@ -116,7 +116,8 @@ fn joined_by_a_fourth(leave: impl FnOnce(&mut TestServer)) -> (TestCluster, Test
     (cluster, fourth, bodies)
 }
 
-/// Checks that a node that leaves and comes back follows a leader that has joined meanwhile.
+/// Checks that a node that leaves and comes back follows a new leader, even though that leader joined the
+/// cluster while the node was away.
 fn follows_a_newcomer(leave: impl FnOnce(&mut TestServer), come_back: impl FnOnce(&mut TestServer)) {
     let (mut cluster, fourth, _bodies) = joined_by_a_fourth(leave);
     cluster.nodes[0].cli(&["cluster", "transfer", "4"]);

@@ -38,7 +38,7 @@ fn nodes_given_up_by_recovery_do_not_serve() {
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     cluster.nodes[0].cli(&["cluster", "recover", "--accept-loss"]);
     cluster.nodes[0].run();
-    // These two nodes would be a majority of the voters in their old membership.
+    // Under the old membership these two nodes would form a majority of the voters.
     cluster.nodes[1..].iter_mut().for_each(TestServer::launch);
     for node in &mut cluster.nodes[1..] {
         assert!(!node.wait().success());
@@ -49,7 +49,8 @@ fn nodes_given_up_by_recovery_do_not_serve() {
     deliver(&cluster.nodes[0], "ann", "alone");
 }
 
-/// A start raises the generation of the data in three places. The node is killed after each of these writes.
+/// Each start writes a higher generation number to three places. The test kills the node after each of these
+/// writes.
 #[test]
 fn voter_killed_while_starting_votes_again() {
     let mut cluster = TestCluster::start(&["ann"]);
@@ -104,7 +105,8 @@ fn old_copy_gets_no_vote_without_quorum() {
 fn cluster_of_old_copies_waits_for_recovery() {
     let mut cluster = TestCluster::start(&["ann"]);
     deliver(&cluster.nodes[0], "ann", "before");
-    // A majority has stored the message. Make sure that the node that will recover the cluster is part of it.
+    // A majority has stored the message. Make sure that the node that will recover the cluster is part of
+    // that majority.
     assert_has(&cluster.nodes[1], "ann", &["before".into()]);
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     let copies = cluster.nodes.each_ref().map(DataCopy::of);
@@ -133,7 +135,7 @@ fn recovery_reuses_no_uid_or_modseq() {
     deliver(&cluster.nodes[2], "ann", "before");
     assert_has(&cluster.nodes[0], "ann", &["before".into()]);
     cluster.nodes[0].kill();
-    // The first node never receives this.
+    // The first node never receives this message.
     deliver(&cluster.nodes[1], "ann", "lost");
     assert_has(&cluster.nodes[1], "ann", &["before".into(), "lost".into()]);
     let [validity, uid_next, modseq] = mail::numbers(&cluster.nodes[1], "ann");
@@ -147,7 +149,7 @@ fn recovery_reuses_no_uid_or_modseq() {
     mail::command(&mut wire, "SELECT INBOX");
     let new = mail::command(&mut wire, "UID SEARCH SUBJECT after");
     assert_eq!(new, [format!("* SEARCH {}", after[1])]);
-    // A client that has seen changes which are lost now gets every message again.
+    // A client that has seen changes that are now lost is sent every message again.
     let changed = mail::command(&mut wire, &format!("FETCH 1:* (UID) (CHANGEDSINCE {modseq})"));
     assert_eq!(changed.iter().filter(|line| line.contains(" FETCH (UID ")).count(), 2, "{changed:?}");
     let status = cluster.status(0);
@@ -173,7 +175,8 @@ fn voter_with_empty_disk_cannot_vote() {
     });
     deliver(&cluster.nodes[2], "ann", "it asks the others");
     assert_has(&cluster.nodes[0], "ann", &["it asks the others".into()]);
-    // One of three voters is left; the empty node does not give it a majority.
+    // Only one of the three voters is left. The node with the empty data folder does not count towards a
+    // majority.
     cluster.nodes[1].kill();
     wait_for("a node without a quorum to become not ready", || (!cluster.nodes[0].is_ready()).then_some(()));
     cluster.nodes[1].launch();

@@ -45,7 +45,7 @@ fn change_reports_nodes_that_applied_it() {
     assert!(told.contains("Applied on 2 of 3 nodes: node 2 cannot be reached"), "{told}");
 }
 
-/// Returns the reply to a recipient, over a new connection.
+/// Sends RCPT for this recipient over a new connection, and returns the reply.
 fn told_of(server: &TestServer, recipient: &str) -> String {
     let mut wire = mail::greet(server);
     wire.ask("MAIL FROM:<someone@elsewhere.test>", "250");

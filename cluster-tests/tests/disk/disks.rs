@@ -15,7 +15,7 @@ pub(crate) fn victim() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_power-loss-victim"))
 }
 
-/// Mounts the disks. If mounting is not allowed, prints that and returns none.
+/// Mounts the disks. If mounting is not allowed, prints a notice and returns an empty list.
 pub(crate) fn disks() -> Vec<Disk> {
     let mounted = Disk::mount().and_then(|first| {
         let mut disks = vec![first];
@@ -51,7 +51,7 @@ pub(crate) fn on_each(
     });
 }
 
-/// Returns `count` numbers from 1 to `last`, spread evenly, or only `only` if it is set.
+/// Returns `count` numbers spread evenly from 1 to `last`. If `only` is set, returns just that number.
 pub(crate) fn spread(count: u64, last: u64, only: Option<u64>) -> Vec<u64> {
     let count = count.clamp(1, last.max(1));
     only.map_or_else(|| (0..count).map(|number| 1 + number * last / count).collect(), |only| vec![only])

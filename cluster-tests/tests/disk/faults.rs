@@ -1,14 +1,15 @@
 //! Every disk action of a fixed workload fails once: the disk is full, returns an error, or writes only half
-//! of the data. The program continues, or it aborts. Afterwards the power is cut or not, and everything that
-//! was acknowledged must exist, with matching counters. See `sterna_cluster_tests::faulty_disk` and the crash
-//! writer.
+//! of the data. The program continues, or it aborts. In some trials the power is cut afterwards. Everything
+//! that was acknowledged must exist, with matching counters. See `sterna_cluster_tests::faulty_disk` and the
+//! crash writer.
 //!
-//! The program retries what failed until it succeeds, so if it completes its work it has recovered without a
-//! restart.
+//! The program retries what failed until it succeeds, so completing the work shows that it has recovered
+//! without a restart.
 //!
 //! `STERNA_DISK_FAULTS` sets how many faults of each kind and workload are tried, spread over the work (a
-//! large number: every action). `STERNA_DISK_FAULT_AT` tries a single one; a failure prints the command that
-//! repeats it. The program's threads run in no fixed order, so a fault may have to be repeated several times.
+//! large number tries every action). `STERNA_DISK_FAULT_AT` tries a single one; a failure prints the command
+//! that repeats it. The program's threads run in no fixed order, so a fault may have to be repeated several
+//! times.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
@@ -23,12 +24,13 @@ use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 
 use super::disks::{disks, on_each, spread, victim};
 
-/// Faults of each kind and workload in CI.
+/// Number of faults that CI tries for each kind of fault and each workload.
 const FAULTS: u64 = 24;
 /// SIGABRT.
 const ABORTED: i32 = 6;
 
-/// A fixed workload with the smallest memtables and log files: some flushes, a compaction, several log files.
+/// A fixed workload with the smallest memtables and log files. It causes some flushes, a compaction, and
+/// several new log files.
 #[derive(Debug, Clone, Copy)]
 struct Work {
     seed: u64,
@@ -53,7 +55,7 @@ impl Kind {
         Self { failure, times, actions: actions.iter().copied().collect() }
     }
 
-    /// Whether an error names the fault as its cause and is temporary.
+    /// Returns whether the error text is that of the temporary error that this fault must cause.
     fn is_told_by(&self, text: &str) -> bool {
         let (Failure::Error(error) | Failure::Short(error)) = self.failure;
         let is_full = text.contains("Full(") || text.contains("no room left");
@@ -62,7 +64,7 @@ impl Kind {
     }
 }
 
-/// A data folder on a disk with a fault, and what it must contain.
+/// A data folder on a disk with a fault, and the data that the folder must contain.
 struct Trial<'a> {
     disk: &'a Disk,
     work: Work,
@@ -82,8 +84,8 @@ impl<'a> Trial<'a> {
         crash_writer::run(self.disk, plan, task).map_err(|error| error.to_string())
     }
 
-    /// Runs the workload with a fault, then a shorter one without faults, then only the check. Returns the
-    /// action that failed.
+    /// Runs the workload with a fault, then a shorter workload without faults, and finally only checks the
+    /// data. Returns the action that failed.
     fn bear(mut self, kind: &Kind, at: u64) -> Result<Option<Action>, String> {
         let Kind { failure, times, actions } = kind.clone();
         let told = self.live(0, self.work.commits, Some(Fault { actions, at, times, failure }))?;
@@ -123,7 +125,7 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Returns how many such actions the workload needs without faults.
+/// Returns how many actions of these kinds the workload makes when there are no faults.
 fn count(disk: &Disk, work: Work, actions: &BTreeSet<Action>) -> u64 {
     disk.take_tally();
     let told = Trial::new(disk, work).live(0, work.commits, None).expect("runs");
@@ -159,7 +161,7 @@ fn befall(kind: &Kind, work: Work) {
     assert!(came > 0, "{said}");
 }
 
-/// A full disk, which may also be reported late, by a sync.
+/// Returns the fault of a full disk. The disk may also report it late, at a sync.
 fn full() -> Kind {
     let actions = [Action::Write, Action::Create, Action::Allocate, Action::CreateFolder, Action::Sync];
     Kind::new(Failure::Error(Errno::ENOSPC), 1, &actions)
@@ -169,7 +171,7 @@ fn error() -> Kind {
     Kind::new(Failure::Error(Errno::EIO), 1, &Action::ALL)
 }
 
-/// Half of the data is written, then nothing.
+/// Returns a fault in which one write stores half of its data, and the next write fails with `error`.
 fn short(error: Errno) -> Kind {
     Kind::new(Failure::Short(error), 2, &[Action::Write])
 }

@@ -1,8 +1,8 @@
-//! The first start of a server is interrupted at any point, and the next one succeeds: folders, keys, the
-//! self-signed certificate and the stores are created completely or not at all.
+//! The first start of a server is interrupted at any point, and the next start must succeed. Folders, keys,
+//! the self-signed certificate and the stores are created completely or not at all.
 //!
-//! `STERNA_START_CUTS` sets the number of points, spread over all disk actions of the first start (a large
-//! number: every action). `STERNA_START_CUT_AT` selects a single one.
+//! `STERNA_START_CUTS` sets the number of interruption points, spread over all disk actions of the first
+//! start (a large number tries every action). `STERNA_START_CUT_AT` selects a single point.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
@@ -17,7 +17,7 @@ use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 
 use super::disks::{disks, spread};
 
-/// Number of points in CI.
+/// Number of interruption points in CI.
 const CUTS: u64 = 12;
 
 /// A server without users: only the admin API listens, and the server creates its own certificate.
@@ -47,7 +47,7 @@ impl<'a> Server<'a> {
         self.folder.path().join(name)
     }
 
-    /// Runs the server until it listens, then stops it; or until it exits by itself.
+    /// Runs the server until it listens, and then stops it. Also returns if the server exits by itself.
     fn run(&self, plan: DiskFaults) -> ExitStatus {
         let log = fs::File::create(self.file("log")).expect("a log");
         let start = |_: &Path| {

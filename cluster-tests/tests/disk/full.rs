@@ -135,7 +135,7 @@ fn append_is_refused(server: &TestServer) {
     assert!(is_temporary, "{answer}");
 }
 
-/// Whether the server accepts one more message.
+/// Returns whether the server accepts one more message.
 fn accepts(server: &TestServer) -> bool {
     let mut wire = mail::greet(server);
     wire.ask("MAIL FROM:<a@elsewhere.test>", "250");

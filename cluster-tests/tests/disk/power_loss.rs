@@ -2,8 +2,8 @@
 //! (`sterna_cluster_tests::faulty_disk`). The stores must open every time, with everything that was
 //! acknowledged, and without partial commits.
 //!
-//! A seed determines several runs on one data folder. `STERNA_POWER_LOSS_SEEDS` sets the number of seeds,
-//! `STERNA_POWER_LOSS_FIRST` the first one; a failure prints the settings that repeat it. The program's
+//! A seed determines several runs on one data folder. `STERNA_POWER_LOSS_SEEDS` sets the number of seeds, and
+//! `STERNA_POWER_LOSS_FIRST` sets the first seed; a failure prints the settings that repeat it. The program's
 //! threads run in no fixed order, so a seed may have to be repeated several times.
 
 use std::sync::Mutex;
@@ -20,12 +20,12 @@ use super::disks::{disks, on_each, victim};
 
 /// Number of seeds in CI.
 const SEEDS: u64 = 120;
-/// Interrupted runs of each seed; then the folder is opened once more.
+/// Number of interrupted runs for each seed. After them the folder is opened once more.
 const LIVES: u64 = 4;
 /// One in this many seeds uses a mail store with bodies; the others use bare keys.
 const MAIL_EVERY: u64 = 4;
 
-/// One data folder, and what it must contain after its runs.
+/// One data folder, and the data that it must contain after each run.
 struct History<'a> {
     disk: &'a Disk,
     seed: u64,
@@ -51,7 +51,7 @@ impl<'a> History<'a> {
         Self { disk, seed, random, acks_early, ledger, tally: Figures::default() }
     }
 
-    /// Does all runs. An error names the run and what was wrong.
+    /// Performs all runs of the seed. An error names the run that failed and the problem.
     fn run(mut self) -> Result<Figures, String> {
         for life in 0..=LIVES {
             self.live(life).map_err(|error| format!("life {life}: {error}"))?;
@@ -76,7 +76,7 @@ impl<'a> History<'a> {
             Task { binary: victim(), seed: self.seed, life, has_mail, commits, acks_early: self.acks_early };
         let told = crash_writer::run(self.disk, plan, task).map_err(|error| error.to_string())?;
         let is_cut = self.disk.is_cut();
-        // In some runs the program is only killed, and the power is cut later.
+        // In some runs the program is only killed. The power is then cut in a later run.
         if self.random.random_bool(0.8) {
             self.disk.lose_power();
         } else {
@@ -116,7 +116,7 @@ fn run_seeds(
     !disks.is_empty()
 }
 
-/// Checks that this test detects a loss.
+/// Checks that the power-loss test really detects lost commits.
 #[test]
 fn acknowledgement_before_sync_is_detected() {
     let (seeds, caught) = (MAIL_EVERY + 1..2 * MAIL_EVERY, AtomicU64::new(0));

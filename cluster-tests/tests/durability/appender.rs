@@ -1,5 +1,5 @@
 //! A client that stores messages by IMAP APPEND until it is stopped, and checks the newest messages whenever
-//! the server is back.
+//! the server is available again.
 
 use std::io;
 use std::time::Instant;
@@ -13,7 +13,7 @@ use super::ledger::{MAILBOXES, Mailbox, Outcome};
 use super::message::{ACCOUNTS, Name, some_octets};
 use super::shared::{Line, RetryMode, SharedState};
 
-/// Number of newest messages that it checks.
+/// Number of the newest messages that the client checks.
 const LOOKED_AT: u32 = 40;
 
 /// The client.
@@ -22,13 +22,14 @@ pub(super) struct Appender<'w> {
     client: usize,
     place: Mailbox,
     random: StdRng,
-    // The message that is not acknowledged yet. Each attempt increments its counter.
+    // Name of the message that is not acknowledged yet. Each attempt increments the attempt number in this
+    // name.
     name: Name,
     since: Instant,
 }
 
 impl<'w> Appender<'w> {
-    /// Creates client number `client` of its kind.
+    /// Creates the appender with the number `client`.
     pub(super) fn new(world: &'w SharedState, client: usize) -> Self {
         let accounts = ACCOUNTS.len() - 1;
         let account = client % accounts;

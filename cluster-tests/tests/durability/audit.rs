@@ -1,4 +1,4 @@
-//! Compares what exists in the end with the ledger.
+//! The final check: compares the mail that exists at the end of a test with the ledger.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io;
@@ -16,7 +16,7 @@ use super::shared::{RetryMode, SharedState};
 /// Content of a mailbox.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Found {
-    /// By UID.
+    /// The messages, by UID.
     pub(super) messages: BTreeMap<u32, Own>,
     pub(super) octets: u64,
 }
@@ -26,7 +26,7 @@ pub(super) struct Found {
 pub(super) struct Counts {
     pub(super) promised: usize,
     pub(super) doubtful: usize,
-    /// Attempts in `doubtful` whose message exists.
+    /// Number of attempts counted in `doubtful` for which the message exists.
     pub(super) doubtful_there: usize,
     pub(super) messages: usize,
     pub(super) far: usize,
@@ -168,8 +168,8 @@ pub(super) fn quotas(server: (usize, &TestServer), world: &SharedState, found: &
     }
 }
 
-/// Checks that the account's usage is exactly `octets`: with space for one more message, that message is
-/// accepted; with one octet less it is rejected.
+/// Checks that the account's usage is exactly `octets`: a further message must be accepted if the quota
+/// leaves exactly enough space for it, and rejected if the quota is one octet smaller.
 fn quota((at, server): (usize, &TestServer), world: &SharedState, account: usize, octets: u64) {
     let name = Name { kind: "append", account, client: 99, number: 1, attempt: 1, octets: 100, addresses: 0 };
     let whole = octets + name.text().len() as u64;

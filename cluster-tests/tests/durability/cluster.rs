@@ -29,7 +29,7 @@ use crate::support::mail;
 const CROWD: Crowd = Crowd { mx_senders: 18, submitters: 6, appenders: 9, idlers: 6 };
 /// The default of `STERNA_ZERO_LOSS_PACE_MS`.
 const PACE_MS: u64 = 1000;
-/// Lines that all clients together send and receive between two faults.
+/// Number of lines that all clients together send and receive between two faults.
 const STEPS: RangeInclusive<u64> = 200..=1500;
 /// The default of `STERNA_ZERO_LOSS_SEED`.
 const SEED: u64 = 5321;
@@ -65,7 +65,7 @@ fn cluster_faults_lose_no_acknowledged_mail() {
     }
     let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
     wait_for("a whole bucket", || {
-        // Each node has just read every message.
+        // There is no need for `--read`, because each node has just read every message.
         let verified = programs::run(&mut nodes[1].command(&["bodies", "verify"]));
         verified.status.success().then_some(())
     });

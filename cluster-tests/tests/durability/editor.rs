@@ -15,26 +15,27 @@ use super::message::{ACCOUNTS, Name};
 use super::model::{Mode, Operation, Own, State};
 use super::shared::{Line, RetryMode, SharedState};
 
-/// Most messages that an editor keeps.
+/// Maximum number of messages that an editor keeps.
 const MOST: usize = 40;
-/// Most messages in one command.
+/// Maximum number of messages that one command names.
 const NAMED: usize = 8;
-/// Number of messages that the bulk editor copies at once, and of addresses in each message. Their metadata
-/// is too large for one transaction, so the server stores them in parts. No client may see a partial copy.
+/// Number of messages that the bulk editor copies at once, and also the number of addresses in each message.
+/// The metadata of these messages is too large for one transaction, so the server stores them in parts. No
+/// client may see a partial copy.
 const BULK: usize = 100;
 const BULK_ADDRESSES: usize = 1000;
 
 /// Results of an editor.
 #[derive(Debug, Default)]
 pub(super) struct Edits {
-    /// What must exist.
+    /// The messages that must exist.
     pub(super) state: State,
-    /// Commands with a response.
+    /// Number of commands that got a response.
     pub(super) answered: usize,
-    /// Commands without a response, and how many of them were executed.
+    /// Number of commands that got no response. `doubtful_done` counts how many of them were executed.
     pub(super) doubtful: usize,
     pub(super) doubtful_done: usize,
-    /// Acknowledged copies of all messages of the bulk editor.
+    /// Number of acknowledged COPY commands that copied all messages of the bulk editor.
     pub(super) bulk_copies: usize,
 }
 
@@ -46,7 +47,7 @@ pub(super) struct Editor<'w> {
     random: StdRng,
     number: u32,
     edits: Edits,
-    // The current command, and UIDNEXT of both mailboxes before it.
+    // The command in progress, and the counters of both mailboxes before that command.
     doubtful: Option<(Operation, [Counters; 2])>,
 }
 
@@ -71,7 +72,7 @@ impl<'w> Editor<'w> {
         });
     }
 
-    /// Works until it is stopped. Returns what must exist.
+    /// Sends commands until the test stops the editor. Returns the messages that must exist.
     pub(super) fn run(mut self) -> (usize, Edits) {
         self.world.retry(Service::Imap, self.places[0].account, RetryMode::Patient, |line| self.talk(line));
         (self.places[0].account, self.edits)

@@ -73,7 +73,7 @@ impl Fault {
         Self::ClocksLeap,
     ];
 
-    /// Its name in the report and in `STERNA_ZERO_LOSS_FAULTS`.
+    /// Returns the fault's name, as used in the report and in `STERNA_ZERO_LOSS_FAULTS`.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::LeaderKilled => "leader killed",
@@ -201,8 +201,8 @@ impl FaultInjector {
         places.iter().for_each(|place| self.launch(*place));
     }
 
-    /// Cuts the power of all these nodes before one is started again. What they had not synced is lost,
-    /// completely or in part.
+    /// Cuts the power of all these nodes, and only then starts them again. Data that they had not synced is
+    /// lost, completely or in part.
     fn cut_power(&mut self, places: &[usize]) {
         places.iter().for_each(|place| self.trio.nodes[*place].kill());
         places.iter().for_each(|place| self.disks[*place].lose_power());
@@ -222,7 +222,7 @@ impl FaultInjector {
         self.trio.nodes[place].resume();
     }
 
-    /// Drops what is sent to a node, what it sends, or both.
+    /// Drops the traffic to a node, the traffic from it, or both.
     fn cut(&self, place: usize, [to, from]: [bool; 2], moment: Duration) {
         for other in (0..3).filter(|other| *other != place) {
             if to {
@@ -250,7 +250,7 @@ impl FaultInjector {
         places.iter().for_each(|place| self.clocks[*place].set(0));
     }
 
-    /// Sets single clocks, again and again, days ahead or days back.
+    /// Repeatedly sets the clock of a random node several days ahead or back.
     fn let_clocks_leap(&self, random: &mut StdRng, moment: Duration) {
         const LEAPS: u32 = 30;
         for _ in 0..LEAPS {

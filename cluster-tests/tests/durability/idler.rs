@@ -10,7 +10,7 @@ use super::ledger::Mailbox;
 use super::message::ACCOUNTS;
 use super::shared::{Line, RetryMode, SharedState};
 
-/// How long it waits for a change.
+/// How long the client waits for a change.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The client.
@@ -20,7 +20,7 @@ pub(super) struct Idler<'w> {
 }
 
 impl<'w> Idler<'w> {
-    /// Creates client number `client` of its kind.
+    /// Creates the idler with the number `client`.
     pub(super) fn new(world: &'w SharedState, client: usize) -> Self {
         Self { world, client }
     }
@@ -45,7 +45,7 @@ impl<'w> Idler<'w> {
     }
 }
 
-/// Applies the server's responses to the number of messages.
+/// Updates the message count `exists` from the server's untagged responses.
 fn hear(exists: &mut usize, told: Vec<String>, place: Mailbox) {
     for line in told {
         let words: Vec<&str> = line.split(' ').collect();

@@ -20,7 +20,7 @@ pub(super) struct Imap<'l, 'w> {
     selected: Option<Mailbox>,
 }
 
-/// A response with its literals; the text has `{n}` in their places.
+/// A response with its literals. In the text, `{n}` stands in place of each literal.
 #[derive(Debug)]
 pub(super) struct Response {
     pub(super) text: String,
@@ -166,7 +166,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(answer)
     }
 
-    /// Returns the mailbox's counters by name. Those that must not decrease are checked against the ledger.
+    /// Returns the mailbox's counters by name. Counters that must not decrease are checked against the
+    /// ledger.
     pub(super) fn status(&mut self, place: Mailbox) -> io::Result<HashMap<String, u64>> {
         let floor = self.line.world.ledger.lower_bounds(place);
         let items = "MESSAGES UIDNEXT UIDVALIDITY UNSEEN DELETED SIZE HIGHESTMODSEQ";
@@ -186,8 +187,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(counters)
     }
 
-    /// Returns flags and names of these messages, and checks against the ledger that each UID still has the
-    /// same message.
+    /// Returns flags and names of these messages, and checks against the ledger that each UID still refers to
+    /// the same message.
     pub(super) fn look(&mut self, place: Mailbox, set: &str) -> io::Result<Vec<(u32, Flags, Name)>> {
         self.select(place)?;
         let command = format!("UID FETCH {set} (UID FLAGS BODY.PEEK[HEADER.FIELDS (SUBJECT)])");
@@ -200,7 +201,7 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(messages)
     }
 
-    /// Passes on each message, complete, in the order of arrival. None is kept in memory.
+    /// Passes each complete message to `look` as it arrives. No message is kept in memory.
     pub(super) fn each_message(&mut self, place: Mailbox, mut look: impl FnMut(Fetched)) -> io::Result<()> {
         self.select(place)?;
         let command = "UID FETCH 1:* (UID FLAGS MODSEQ RFC822.SIZE BODY.PEEK[])";

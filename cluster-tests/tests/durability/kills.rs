@@ -21,7 +21,7 @@ use crate::support::mail;
 const CROWD: Crowd = Crowd { mx_senders: 40, submitters: 8, appenders: 16, idlers: 0 };
 /// Number of kills, unless `STERNA_KILLS` is set.
 const KILLS: u64 = 10;
-/// Lines that all clients together send and receive between two kills.
+/// Number of lines that all clients together send and receive between two kills.
 const STEPS: RangeInclusive<u64> = 500..=8000;
 /// Share of the kills that happen while the server starts.
 const WHILE_STARTING: f64 = 0.2;

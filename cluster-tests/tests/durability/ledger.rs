@@ -11,7 +11,7 @@ use super::message::{ACCOUNTS, Name};
 pub(super) struct Mailbox {
     /// Index of the account.
     pub(super) account: usize,
-    /// Its name.
+    /// Name of the mailbox.
     pub(super) mailbox: &'static str,
 }
 
@@ -25,7 +25,7 @@ impl Mailbox {
     }
 }
 
-/// Values of a mailbox that must not decrease; 0 is unknown.
+/// Counters of a mailbox that must never decrease. The value 0 means unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Counters {
     pub(super) uid_validity: u32,
@@ -38,18 +38,18 @@ pub(super) struct Counters {
 pub(super) enum Outcome {
     /// The last octets were never sent: the message must not exist.
     Unsent,
-    /// Everything was sent, but no response arrived: the message may exist, once.
+    /// Everything was sent, but no response arrived: the message may exist, but at most once.
     Unknown,
-    /// The server has acknowledged it: the message must exist exactly once.
+    /// The server has acknowledged the message, so it must exist exactly once.
     Promised,
 }
 
 /// An attempt to store a message.
 #[derive(Debug, Clone)]
 pub(super) struct Attempt {
-    /// Mailboxes that get it.
+    /// Mailboxes that get the message.
     pub(super) places: Vec<Mailbox>,
-    /// Whether it is also sent to the remote server.
+    /// Whether the message is also sent to the remote server.
     pub(super) remote: bool,
     pub(super) outcome: Outcome,
 }
@@ -77,19 +77,20 @@ impl Ledger {
         look(&mut self.known.lock().expect("no client panics while it holds the ledger"))
     }
 
-    /// Records an attempt before any of it is sent.
+    /// Records an attempt. Must be called before any octet of the message is sent.
     pub(super) fn begin(&self, name: &Name, places: &[Mailbox], remote: bool) {
         let attempt = Attempt { places: places.to_vec(), remote, outcome: Outcome::Unsent };
         let before = self.known(|known| known.attempts.insert(name.clone(), attempt));
         assert!(before.is_none(), "{name} was tried before");
     }
 
-    /// Sets the outcome of an attempt: before its last octets are sent, and when the response has arrived.
+    /// Sets the outcome of an attempt. A client calls this before it sends the last octets, and again when
+    /// the response has arrived.
     pub(super) fn turn(&self, name: &Name, outcome: Outcome) {
         self.known(|known| known.attempts.get_mut(name).expect("begun").outcome = outcome);
     }
 
-    /// Returns the lowest values that the mailbox may have now.
+    /// Returns the lowest values that the mailbox's counters may have now.
     pub(super) fn lower_bounds(&self, place: Mailbox) -> Counters {
         self.known(|known| known.numbers.get(&place).copied().unwrap_or_default())
     }

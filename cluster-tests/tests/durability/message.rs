@@ -10,7 +10,7 @@ use sterna_cluster_tests::server::address;
 /// Identifies one attempt to store one message. It is unique, and is the message's subject.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Name {
-    /// Kind of the client that sends it.
+    /// Kind of the client that sends the message.
     pub(super) kind: &'static str,
     /// Index of the account in From.
     pub(super) account: usize,
@@ -89,8 +89,8 @@ impl Name {
     }
 }
 
-/// Returns a random body size: mostly small, some large enough for a good part of a segment, and a few that
-/// become separate objects.
+/// Returns a random body size. Most bodies are small, some fill a large part of a segment, and a few are long
+/// enough to become separate objects.
 pub(super) fn some_octets(random: &mut StdRng) -> usize {
     match random.random_range(0..40) {
         0 => random.random_range(70_000..120_000),

@@ -15,7 +15,7 @@ pub(super) struct Own {
 /// The client's messages by UID, in both mailboxes.
 pub(super) type State = [BTreeMap<u32, Own>; 2];
 
-/// A command; `at` is the index of the mailbox in which it is given.
+/// A command. `at` is the index of the mailbox that is selected when the command is sent.
 #[derive(Debug, Clone)]
 pub(super) enum Operation {
     Append { at: usize, own: Own },

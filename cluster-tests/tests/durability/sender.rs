@@ -15,7 +15,7 @@ use super::shared::{Line, Refusal, RetryMode, SharedState};
 
 /// Domain of the remote server.
 pub(super) const FAR: &str = "far.test";
-/// Number of accounts that get mail. The last account belongs to its editor alone.
+/// Number of accounts that get mail. The last account gets none, because only the bulk editor uses it.
 const RECIPIENTS: usize = ACCOUNTS.len() - 1;
 
 /// The client.
@@ -39,7 +39,7 @@ struct Order {
 }
 
 impl<'w> Sender<'w> {
-    /// Creates client number `client` of those that use `service`.
+    /// Creates the sender with the number `client` among the senders that use `service`.
     pub(super) fn new(world: &'w SharedState, service: Service, client: usize) -> Self {
         let seed = world.seed ^ (client as u64) << 8 ^ u64::from(service == Service::Mx) << 32;
         let random = StdRng::seed_from_u64(seed);
@@ -77,7 +77,7 @@ impl<'w> Sender<'w> {
 
     fn next_order(&mut self) -> Order {
         self.number += 1;
-        // Half of the messages go to one mailbox.
+        // At least half of the messages go to the first account.
         let first = if self.random.random_bool(0.5) { 0 } else { self.random.random_range(0..RECIPIENTS) };
         let mut accounts = vec![first];
         let remote = self.service == Service::Submissions;

@@ -18,7 +18,7 @@ use super::ledger::Ledger;
 /// Faults of the servers.
 #[derive(Debug, Default)]
 struct State {
-    /// The current fault. Without one, clients expect a response.
+    /// The current fault. While there is no fault, clients expect a response to every command.
     ongoing: Option<&'static str>,
     /// The last fault, and when it ended.
     last: Option<(&'static str, Instant)>,
@@ -36,7 +36,7 @@ struct Node {
     authority: PathBuf,
 }
 
-/// A server has rejected something temporarily.
+/// The error for a temporary rejection by a server.
 #[derive(Debug)]
 pub(super) struct Refusal(pub(super) String);
 
@@ -74,8 +74,8 @@ pub(super) struct SharedState {
     nodes: Vec<Node>,
     state: Mutex<State>,
     changed: Condvar,
-    // Lines that all clients have sent and received. Faults are triggered by this count, not by time, so that
-    // they hit the middle of commands.
+    // Number of lines that all clients have sent and received. Faults are triggered by this count, not by
+    // time, so that they hit the middle of commands.
     steps: AtomicU64,
     due: AtomicU64,
     reaper: Thread,
@@ -121,7 +121,8 @@ impl SharedState {
         self.steps.load(Ordering::SeqCst)
     }
 
-    /// Waits for this many more steps of the clients. Returns in the middle of the last one.
+    /// Waits until the clients have made `count` more steps. Returns while the last of these steps is still
+    /// in progress.
     pub(super) fn after_steps(&self, count: u64) {
         let due = self.steps() + count;
         self.due.store(due, Ordering::SeqCst);
@@ -243,15 +244,15 @@ impl SharedState {
     }
 }
 
-/// Kind of fault in the report when there is none.
+/// The name under which the report lists waits and rejections that occurred without a fault.
 const NOTHING: &str = "nothing";
-/// Longest wait for a response: a server may be paused for a minute.
+/// Timeout for a response. It is long because a server may be paused for a minute.
 const LONGEST: Duration = Duration::from_secs(150);
-/// Pause after all servers have failed in turn.
+/// Pause before a client retries, after it has failed at every server.
 const BREATH: Duration = Duration::from_millis(50);
 const POISONED: &str = "no thread panics while holding the state";
 
-/// Stops all clients if its thread panics.
+/// A guard that stops all clients if the thread that holds it panics.
 pub(super) struct StopOnPanic<'w>(pub(super) &'w SharedState);
 
 impl Drop for StopOnPanic<'_> {

@@ -17,7 +17,7 @@ use super::workload::{Crowd, Far};
 use crate::support::mail;
 
 const CROWD: Crowd = Crowd { mx_senders: 8, submitters: 3, appenders: 4, idlers: 3 };
-/// Lines that all clients together send and receive between two events.
+/// Number of lines that all clients together send and receive between two events.
 pub(super) const STEPS: u64 = 2000;
 /// Pause of each client between two messages. Without the pause there would be so many messages that the
 /// audit would take most of the test's time.

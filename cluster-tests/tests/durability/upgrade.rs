@@ -1,5 +1,5 @@
 //! A cluster of the first release is upgraded node by node under SMTP and IMAP load, followed by an audit of
-//! every message. While both releases run, neither deletes what the other one keeps.
+//! every message. While both releases run, neither release may delete data that the other release retains.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +16,8 @@ use super::shared::SharedState;
 use super::trio::{self, STEPS, stop};
 use crate::support::mail;
 
-/// Garbage is collected every minute, by a node that may first have to wait for the lease of another one.
+/// Timeout for garbage collection. It runs every minute, on a node that may first have to wait until another
+/// node's lease expires.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(300);
 
 /// Returns the line that a node logs once the newest data format may be written.

@@ -1,4 +1,4 @@
-//! Runs all clients while faults are injected, and the remote server for outgoing mail.
+//! Runs all clients while faults are injected. Also runs the remote server for outgoing mail.
 
 use std::collections::HashMap;
 use std::thread;
@@ -25,7 +25,8 @@ pub(super) struct Crowd {
 }
 
 impl Crowd {
-    /// Runs all clients during `meanwhile` and until they have finished. Also returns what each editor knows.
+    /// Runs all clients while `meanwhile` runs, and then waits until they have finished. Returns the result
+    /// of `meanwhile` and the results of each editor.
     pub(super) fn around<T>(
         self,
         world: &SharedState,
@@ -62,7 +63,7 @@ fn guarded<T>(world: &SharedState, work: impl FnOnce() -> T) -> T {
     work()
 }
 
-/// A remote server that accepts everything, and the name server that knows it.
+/// A remote server that accepts everything, and a name server with the remote server's records.
 pub(super) struct Far {
     pub(super) sink: Sink,
     names: NameServer,
@@ -78,7 +79,8 @@ impl Far {
         Self { sink: Sink::accepting(remote, port), names, port }
     }
 
-    /// Returns the options of a server that sends its mail there and has no long waits.
+    /// Returns the options of a Sterna server that sends its outgoing mail to this remote server and has no
+    /// long waits.
     pub(super) fn options(&self) -> Options {
         Options {
             name_server: Some(self.names.address()),

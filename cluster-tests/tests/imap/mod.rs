@@ -1,4 +1,5 @@
-//! IMAP of the real binary, as one node and as three: transcripts, a model test, races for a folder, connection limits.
+//! Tests IMAP on the real binary, with one node and with three: transcripts, a model test, races for a
+//! folder, and connection limits.
 
 mod connections;
 mod folder_races;

@@ -1,4 +1,5 @@
-//! Random commands of several clients on three nodes, against a naive account.
+//! Several clients send random commands to three nodes, and the results are compared with a naive model of
+//! the account.
 //!
 //! In each round up to three clients send a change at the same time. A fresh client must then find the state
 //! that the naive account reaches by applying these changes in some order. Clients disconnect for a random
@@ -15,7 +16,7 @@ use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use super::naive_account::{Change, DELETED, Flags, MAILBOXES, Message, NaiveAccount, NaiveMailbox};
 use super::synchronizing_client::{SynchronizingClient, number_after};
 
-/// What each client enables, and its mailbox.
+/// For each client: the extensions that it enables, and the index of its mailbox.
 const CLIENTS: [(&str, usize); 7] = [
     ("QRESYNC", 0),
     ("QRESYNC IMAP4rev2", 0),
@@ -26,7 +27,7 @@ const CLIENTS: [(&str, usize); 7] = [
     ("CONDSTORE", 1),
 ];
 const FLAGS: [&str; 4] = [DELETED, "\\Seen", "\\Flagged", "$Work"];
-/// Number of messages from which a mailbox gets no more copies.
+/// No more messages are copied to a mailbox once it has this many.
 const MESSAGES: usize = 30;
 
 #[test]

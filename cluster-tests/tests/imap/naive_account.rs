@@ -1,8 +1,8 @@
-//! The simplest account that IMAP allows, and the changes that the model test makes to it.
+//! The simplest possible model of an IMAP account, and the changes that the model test makes to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names of the mailboxes, which are otherwise known by their position.
+/// Names of the mailboxes. The rest of the test identifies a mailbox by its index in this list.
 pub(super) const MAILBOXES: [&str; 2] = ["INBOX", "Archive"];
 pub(super) const DELETED: &str = "\\Deleted";
 
@@ -12,7 +12,7 @@ pub(super) type Messages = BTreeMap<u32, Message>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Message {
-    /// Each appended message has a different size, which identifies it.
+    /// Size of the message. Each appended message has a different size, so the size identifies the message.
     pub(super) octets: usize,
     pub(super) flags: Flags,
 }
@@ -32,7 +32,8 @@ impl NaiveMailbox {
 
 pub(super) type NaiveAccount = [NaiveMailbox; 2];
 
-/// A command that changes the account. Its UIDs ascend, and may be those of expunged messages.
+/// A command that changes the account. Its UIDs are in ascending order, and may include UIDs of expunged
+/// messages.
 #[derive(Debug, Clone)]
 pub(super) enum Change {
     Append {
@@ -78,7 +79,7 @@ impl Change {
         }
     }
 
-    /// Does what the command does in a session that has selected this mailbox.
+    /// Applies the command to the account, as a session would that has selected this mailbox.
     pub(super) fn apply(&self, account: &mut NaiveAccount, selected: usize) {
         match self {
             Self::Append { to, message } => account[*to].add(message.clone()),

@@ -9,14 +9,14 @@ use crate::support::mail;
 
 /// A client's copy of a mailbox, with its connection.
 pub(super) struct SynchronizingClient {
-    /// Extensions that the client enables. Without QRESYNC it discards its copy at each connection.
+    /// Extensions that the client enables. Without QRESYNC the client discards its copy whenever it connects.
     extensions: &'static str,
     pub(super) mailbox: usize,
     pub(super) messages: Messages,
     uid_validity: u64,
     modseq: u64,
-    /// Number of messages according to EXISTS. Any that are not in `messages` are the newest ones, and have
-    /// not been fetched yet.
+    /// Number of messages according to EXISTS. If this exceeds the length of `messages`, the newest messages
+    /// have not been fetched yet.
     exists: usize,
     wire: Option<LineClient>,
 }
@@ -55,7 +55,7 @@ impl SynchronizingClient {
         self.wire = None;
     }
 
-    /// Connects and synchronizes. `names_uids`: whether QRESYNC lists the known UIDs.
+    /// Connects and synchronizes. If `names_uids` is set, the QRESYNC parameter lists the known UIDs.
     pub(super) fn connect(&mut self, node: &TestServer, names_uids: bool) {
         let mut wire = mail::log_in(node, "ann");
         if !self.extensions.is_empty() {
@@ -73,7 +73,7 @@ impl SynchronizingClient {
         self.run(&select);
     }
 
-    /// Forgets everything, and reads a mailbox anew.
+    /// Discards the client's copy, and reads this mailbox from scratch.
     pub(super) fn select(&mut self, mailbox: usize) {
         (self.mailbox, self.messages) = (mailbox, Messages::new());
         self.run(&format!("SELECT {}", MAILBOXES[mailbox]));
@@ -85,7 +85,7 @@ impl SynchronizingClient {
         self.finish()
     }
 
-    /// Sends a command, whose responses [`Self::finish`] reads.
+    /// Sends a command without reading its responses. [`Self::finish`] reads them.
     pub(super) fn begin(&mut self, change: &Change) {
         self.send(&change.command());
     }
@@ -101,11 +101,12 @@ impl SynchronizingClient {
         self.wire.as_mut().expect("connected").send_line(&format!("c {command}"));
     }
 
-    /// Reads the responses, then fetches the messages that they have announced.
+    /// Reads the responses, then fetches the new messages that the responses have announced.
     fn finish(&mut self) -> Vec<String> {
         let first_new = self.messages.keys().last().map_or(1, |last| last + 1);
         let lines = self.read_responses(false);
-        // More may be announced meanwhile, but each round of the test adds messages only a few times.
+        // More messages may be announced during a fetch. A few iterations suffice, because each round of the
+        // test adds messages only a few times.
         for _ in 0..5 {
             if self.messages.len() < self.exists {
                 self.send(&format!("UID FETCH {first_new}:4294967295 (FLAGS RFC822.SIZE)"));
@@ -163,7 +164,8 @@ impl SynchronizingClient {
         }
     }
 
-    /// Applies a FETCH response. A message is new only if the response has its size.
+    /// Applies a FETCH response. Adds an unknown message to the copy only if the response includes the
+    /// message's size.
     fn update(&mut self, uid: u32, line: &str) {
         if let Some(octets) = number_after(line, "RFC822.SIZE ") {
             self.messages.entry(uid).or_default().octets = octets as usize;

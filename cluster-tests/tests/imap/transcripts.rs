@@ -1,10 +1,10 @@
-//! Plays the transcripts of `node` against the real binary: on one node, and on three nodes with each
-//! connection of a file at a different node.
+//! Plays the transcripts of `node` against the real binary: first on one node, then on three nodes. With
+//! three nodes, each connection of a file goes to a different node.
 //!
 //! All files share the servers, and each file gets its own account for ann. A file that names users gets its
-//! own domain instead, with a name as long as `example.org` so that literals keep their size. Files with
-//! `@raw` share one account for ann, because they change no mail. Files with `@limit` or `@notice` are
-//! skipped, because no setting of the real binary can produce their values.
+//! own domain instead. The name of that domain has the same length as `example.org`, so that literals keep
+//! their size. Files with `@raw` share one account for ann, because they change no mail. Files with `@limit`
+//! or `@notice` are skipped, because no setting of the real binary can produce their values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -18,13 +18,14 @@ use sterna_cluster_tests::server::{Options, Service, TestServer};
 use super::transcript_format::{Step, Transcript, files, is_expected, printable, sent_octets};
 use crate::support::mail;
 
-/// Domain and password in the files.
+/// Domain and password that the transcript files use.
 const DOMAIN: &str = "example.org";
 const PASSWORD: &str = "correct horse";
-/// Cheap hashes for the many accounts. 127.0.0.2 is not trusted.
+/// Settings with cheap password hashes, because the test creates many accounts. Only 127.0.0.1 is trusted, so
+/// that 127.0.0.2 can act as an untrusted client.
 const SETTINGS: &str =
     "[login]\ntrusted_networks = [\"127.0.0.1/32\"]\nhash_memory_kib = 8192\nhash_passes = 1\n";
-/// Files that are played at the same time.
+/// Number of files that are played at the same time.
 const THREADS: usize = 3;
 
 #[test]
@@ -90,7 +91,7 @@ fn play(nodes: &[TestServer], index: usize, text: &str) -> Result<(), String> {
     }
     let (suffix, transcript) = prepare(&nodes[index % nodes.len()], index, text);
     // If the file has one connection and stores no message after its start, one node serves the whole file.
-    // Each further node would cost a password hash.
+    // Using more nodes would cost one more password hash for each node.
     let mut later = transcript.steps.iter().skip_while(|(_, step)| matches!(step, Step::Store { .. }));
     let is_alone = later.all(|(_, step)| {
         matches!(step, Step::Send { connection: 1, .. } | Step::Expect { connection: 1, .. })
@@ -131,8 +132,8 @@ struct Player<'t> {
     suffix: String,
     transcript: &'t Transcript,
     connections: BTreeMap<u32, LineClient>,
-    /// In a cluster, a second connection for each connection of the file. It has the same user and node, and
-    /// examines the same mailbox.
+    /// In a cluster, a second connection for each connection of the file. This observer uses the same user
+    /// and node as that connection, and examines the same mailbox.
     observers: BTreeMap<u32, LineClient>,
 }
 
@@ -166,7 +167,7 @@ impl<'t> Player<'t> {
     }
 
     fn store(&self, sender: &mut LineClient, mailbox: &str, flags: &str, message: &[u8]) {
-        // It may exist already.
+        // CREATE may fail, because the mailbox may exist already.
         run(sender, &format!("CREATE {mailbox}"));
         let date = "\" 2-Jan-2026 03:04:05 +0000\"";
         sender.send_line(&format!("m APPEND {mailbox} ({flags}) {date} {{{}+}}", message.len()));

@@ -15,7 +15,7 @@ use super::mail::{self, send_text};
 /// Pause between two messages.
 const PACE: Duration = Duration::from_millis(100);
 
-/// Sends messages through Postfix until it is stopped, from the host on which it was started.
+/// Sends messages through Postfix until it is stopped. It runs on the virtual host on which it was started.
 pub(crate) struct Load {
     is_stopped: Arc<AtomicBool>,
     /// When Postfix accepted each message.
@@ -54,7 +54,7 @@ impl Load {
         wait_for("more mail", || (self.count() >= enough).then_some(()));
     }
 
-    /// Returns when each message was sent.
+    /// Stops the load, and returns the time at which each message was sent.
     pub(crate) fn stop(self) -> Vec<Instant> {
         self.is_stopped.store(true, Ordering::Relaxed);
         self.thread.join().expect("all were sent");
@@ -67,7 +67,7 @@ pub(crate) fn subject(number: usize) -> String {
     format!("load {number}")
 }
 
-/// Returns how often each subject is in the INBOX of `ann`.
+/// Returns how many times each subject occurs in the INBOX of `ann`.
 pub(crate) fn subjects(node: &TestServer) -> BTreeMap<String, usize> {
     let mut found = BTreeMap::new();
     for message in mail::messages_now(node, "ann").unwrap_or_default() {

@@ -1,4 +1,5 @@
-//! The primary region is cut off under load and returns, then it is destroyed and the other region takes over.
+//! Under load, the primary region is cut off and reconnected. Then it is destroyed, and the other region
+//! takes over.
 //!
 //! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `faults` are repeated for that long before the
 //! region is destroyed.
@@ -17,10 +18,12 @@ use crate::region_loss::stated_lag;
 use crate::support::load::{Load, subject};
 use crate::support::mail;
 
-/// Longest period of mail that may be lost (RPO), and longest time without service (RTO).
+/// The recovery point objective (RPO): the longest period for which mail may be lost. The recovery time
+/// objective (RTO) is the longest allowed time without service.
 const RPO: Duration = Duration::from_secs(10);
 const RTO: Duration = Duration::from_secs(60);
-/// Messages that arrive before the first fault and after the last one; half as many are held meanwhile.
+/// Number of messages that are sent before the first fault, and again after the last fault. During a fault
+/// the test waits until the backup region holds half this number.
 const MESSAGES: usize = 20;
 
 /// Applies a fault under load, removes it, and waits until all mail has arrived.
@@ -85,7 +88,7 @@ fn lost_region_is_replaced_without_loss() {
     wait_within(3 * TIMEOUT, "Postfix to deliver all mail", || {
         (world.postfix.log().matches(": removed").count() >= sent.len()).then_some(())
     });
-    // Each node deletes its holding store once that is empty.
+    // Each node deletes its holding store once the store is empty.
     let is_empty = |node: &TestServer| !node.data().join("holding").exists();
     wait_within(2 * TIMEOUT, "the held mail", || world.north.nodes.iter().all(is_empty).then_some(()));
     wait_for("an empty queue", || world.north.on(0, mail::queue).is_empty().then_some(()));
@@ -109,7 +112,8 @@ fn lost_region_is_replaced_without_loss() {
         fetched.len(),
     ));
 
-    // The lag is stated in whole seconds, and was read before the loss.
+    // Allow two extra seconds, because the lag is reported in whole seconds and was read before the region
+    // was lost.
     assert!(loss <= lag + Duration::from_secs(2), "messages {lost:?} are lost");
     assert!(loss <= RPO && outage <= RTO, "RPO {loss:?}, RTO {outage:?}");
     assert_eq!(program.uid_validity, before.uid_validity, "the cache stays valid");

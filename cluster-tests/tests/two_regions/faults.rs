@@ -9,11 +9,11 @@ use super::installation::Installation;
 pub(super) struct Fault {
     pub(super) name: &'static str,
     pub(super) begin: fn(&Installation),
-    /// Whether the backup region holds mail meanwhile.
+    /// Whether the backup region holds mail during the fault.
     pub(super) holds_mail: bool,
 }
 
-/// All faults. The first one is part of each run.
+/// All faults. Every test run includes the first fault.
 pub(super) const FAULTS: [Fault; 6] = [
     Fault { name: "primary region cut off", begin: Installation::cut_off_south, holds_mail: true },
     Fault {

@@ -23,7 +23,7 @@ pub(super) const BETWEEN_REGIONS: Link = Link { delay: Duration::from_millis(50)
 
 pub(super) struct Installation {
     router: Router,
-    /// The primary region at first.
+    /// The region that starts as the primary region.
     pub(super) south: Region,
     pub(super) south_bucket: Bucket,
     /// The backup region. Its first node is the standby.
@@ -38,7 +38,7 @@ pub(super) struct Installation {
 impl Installation {
     /// Starts everything. If the machine does not allow that, prints a notice and returns `None`.
     pub(super) fn start() -> Option<Self> {
-        // This range is reserved for benchmarks (RFC 2544), so it has no hosts in the Internet.
+        // This range is reserved for benchmarks (RFC 2544), so no host on the Internet uses it.
         let address = |place: usize| Ipv4Addr::new(198, 18, 1 + (place / 10) as u8, 1 + (place % 10) as u8);
         let places = [0, 1, 2, 9, 10, 11, 12, 19, 20];
         let router = match Router::start(&places.map(address)) {
@@ -110,7 +110,7 @@ impl Installation {
         self.router.set(&others, hosts, Link::CUT);
     }
 
-    /// Cuts the region `south` off from everything else, with its bucket.
+    /// Cuts the region `south` and its bucket off from everything else.
     pub(super) fn cut_off_south(&self) {
         self.cut_off(&self.hosts_of_south());
     }
@@ -126,8 +126,8 @@ impl Installation {
         self.cut_off(std::slice::from_ref(host));
     }
 
-    /// Cuts only the link between the region `south` and the other mail server, which then sends everything
-    /// to the backup region.
+    /// Cuts only the link between the region `south` and the other mail server. That server then sends
+    /// everything to the backup region.
     pub(super) fn hide_south(&self) {
         self.router.set(std::slice::from_ref(&self.outside), &self.south.hosts, Link::CUT);
     }
@@ -166,7 +166,8 @@ impl Installation {
         });
     }
 
-    /// Joins the other nodes of `north` again after the promotion, with the mail that they have held.
+    /// Joins the other nodes of `north` to the cluster again after the promotion. They keep the mail that
+    /// they were holding.
     pub(super) fn rejoin_north(&mut self) {
         let join = self.north.on(0, |standby| join_command(standby, NODES - 1));
         let [old, new] = [&self.south_bucket, &self.north_bucket].map(Bucket::endpoint);
@@ -184,8 +185,8 @@ impl Installation {
         });
     }
 
-    /// Updates the cache of a mail program that runs on the host `outside`, from the first node of a region.
-    /// Returns the UIDs of new messages.
+    /// Synchronizes a mail program on the host `outside` with the first node of a region. Returns the UIDs of
+    /// new messages.
     pub(super) fn synchronize(&self, program: &mut MailProgram, region: &Region) -> Vec<u32> {
         let (server, authority) = (region.hosts[0].address(), region.nodes[0].authority());
         self.outside.run(|| program.synchronize(server, authority))

@@ -1,5 +1,5 @@
-//! Two regions of three nodes each, on hosts of their own with a slow link between the regions. Another mail server finds
-//! them by their MX records.
+//! Two regions with three nodes each. Every node has its own virtual host, and the link between the regions
+//! is slow. Another mail server finds the regions by their MX records.
 
 mod failover;
 mod faults;

@@ -1,4 +1,4 @@
-//! A region: three nodes, each on a host of its own, and a bucket on another one.
+//! A region: three nodes and a bucket, each on its own virtual host.
 
 use std::thread;
 
@@ -82,7 +82,7 @@ impl Region {
     }
 }
 
-/// Joins a prepared node to a cluster by this command, and starts it.
+/// Runs the command `join` on a prepared node, and starts the node.
 pub(super) fn start_joined(node: &mut TestServer, join: &[String]) {
     node.cli(&join.iter().map(String::as_str).collect::<Vec<_>>());
     node.run();

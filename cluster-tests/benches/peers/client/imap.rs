@@ -57,7 +57,7 @@ impl Imap {
         self.wire.send(&octets)
     }
 
-    /// Reads responses up to the tagged one. Returns an error unless that is `OK`.
+    /// Reads responses up to the tagged one. Returns an error unless its status is `OK`.
     fn finish(&mut self) -> Result<()> {
         let tag = format!("a{} ", self.tag);
         loop {
@@ -154,7 +154,8 @@ impl Imap {
         }
     }
 
-    /// During IDLE: waits until the mailbox has more than `known` messages. Returns their number.
+    /// Waits during IDLE until the mailbox has more than `known` messages. Returns the new number of
+    /// messages.
     pub(crate) fn await_more_than(&mut self, known: u64) -> Result<u64> {
         while self.exists <= known {
             self.wire.line(&mut self.line)?;

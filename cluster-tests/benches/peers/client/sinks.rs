@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result};
 use sterna_cluster_tests::host::wait_for;
 use tempfile::TempDir;
 
-/// Servers at several addresses. Dropping it stops them.
+/// `smtp-sink` servers at several addresses. Dropping this value stops them.
 pub(crate) struct Sinks {
     /// Contains the counters of each server.
     folder: TempDir,
@@ -16,7 +16,7 @@ pub(crate) struct Sinks {
 }
 
 impl Sinks {
-    /// Starts a server at this port of each address.
+    /// Starts one server on each address, all at the same port.
     pub(crate) fn start(addresses: impl Iterator<Item = Ipv4Addr>, port: u16) -> Result<Self> {
         let mut sinks = Self { folder: tempfile::tempdir()?, children: Vec::new() };
         for address in addresses {
@@ -45,7 +45,7 @@ impl Sinks {
 impl Drop for Sinks {
     fn drop(&mut self) {
         for child in &mut self.children {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

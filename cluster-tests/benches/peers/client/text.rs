@@ -18,7 +18,7 @@ pub(crate) enum Kind {
 
 /// Octets of each generated line, including CR LF.
 const LINE_OCTETS: usize = 78;
-/// Generated lines of each kind, from which messages are composed.
+/// Number of lines that are generated for each `Kind`. Messages are composed of these lines.
 const LINES: usize = 40_000;
 /// Maximum number of consecutive lines that are copied into a message at once.
 const PASSAGE_LINES: usize = 32;
@@ -45,7 +45,8 @@ impl MessageGenerator {
         for _ in 0..LINES {
             let mut line = String::new();
             while line.len() < LINE_OCTETS - 2 {
-                // The product of two random numbers makes few words frequent and many rare, as in real text.
+                // The product of two random numbers makes a few words frequent and most words rare, as in
+                // real text.
                 let at = random.random_range(0..4096) * random.random_range(0..4096) / 4096;
                 line += &vocabulary[at];
                 line.push(' ');
@@ -61,7 +62,7 @@ impl MessageGenerator {
         Self { text, base64 }
     }
 
-    /// Writes a message to `out`. It is up to one line shorter than `order.octets`.
+    /// Writes a message to `out`. The message is up to one line shorter than `order.octets`.
     pub(crate) fn write(&self, order: &MessageSpec<'_>, random: &mut SmallRng, out: &mut Vec<u8>) {
         out.clear();
         let (number, nonce) = (order.number, random.next_u64());
@@ -131,15 +132,15 @@ impl MessageGenerator {
 /// Description of a message to generate.
 pub(crate) struct MessageSpec<'a> {
     pub(crate) kind: Kind,
-    /// Size with header and content.
+    /// Size of the whole message, including its header.
     pub(crate) octets: usize,
     /// Address in the To field.
     pub(crate) to: &'a str,
-    /// Number that distinguishes the header fields of messages.
+    /// Number that is written into the header, so that each message has different header fields.
     pub(crate) number: u64,
 }
 
-/// Returns a random number generator for one client. It differs in each run of the benchmark.
+/// Returns a random number generator for one client. Its sequence differs in each run of the benchmark.
 pub(crate) fn random(seed: u64) -> SmallRng {
     SmallRng::seed_from_u64(seed ^ rand::random::<u64>())
 }

@@ -24,8 +24,8 @@ pub(crate) fn trusting(authority: &Path) -> Result<Arc<ClientConfig>> {
     Ok(Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth()))
 }
 
-/// The socket, with its TLS session if there is one. Without the buffer of a [`Wire`], an open connection
-/// needs little memory in the client.
+/// The socket, with its TLS session if there is one. Unlike a [`Wire`] it has no read buffer, so the client
+/// can keep many connections open with little memory.
 pub(crate) enum Stream {
     Plain(TcpStream),
     Tls(Box<StreamOwned<ClientConnection, TcpStream>>),

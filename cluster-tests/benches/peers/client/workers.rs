@@ -9,14 +9,14 @@ use anyhow::{Result, anyhow};
 pub(crate) struct WorkerResults<T> {
     /// When the first worker began.
     pub(crate) began: Instant,
-    /// Time from then until the last worker ended.
+    /// Time from `began` until the last worker ended.
     pub(crate) took: Duration,
     /// Result of each worker, in the order of `members`.
     pub(crate) told: Vec<T>,
 }
 
-/// Calls `work` for each of `members` in a thread of its own, all at the same time. Waits for all of them,
-/// then returns an error if one has failed.
+/// Calls `work` for each of `members` in a thread of its own, all at the same time. Waits for all threads,
+/// then returns an error if any call has failed.
 pub(crate) fn run_workers<M: Send, T: Send>(
     members: Vec<M>,
     work: impl Fn(usize, M) -> Result<T> + Sync,

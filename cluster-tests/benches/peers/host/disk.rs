@@ -10,7 +10,8 @@ use anyhow::{Context as _, Result};
 
 use crate::client::workers::run_workers;
 
-/// Returns how many synced writes of 4 kB per second `threads` threads achieve, each in a file of its own.
+/// Measures how many synced writes of 4 kB per second `threads` threads achieve together. Each thread writes
+/// to its own file.
 pub(crate) fn durable_writes(folder: &Path, threads: usize, time: Duration) -> Result<f64> {
     let open = |number: usize| {
         let path = folder.join(format!("disk-limit-{number}"));

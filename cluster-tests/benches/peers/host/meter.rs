@@ -14,7 +14,7 @@ pub(crate) struct Meter {
     client_s: f64,
 }
 
-/// CPU time that neither the server nor this client got.
+/// CPU time that went neither to the server nor to the benchmark's client.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load {
     /// Share of all CPU time that other programs and the kernel's threads used, from 0 to 1.
@@ -42,7 +42,8 @@ impl Times {
     fn now() -> Self {
         let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
         let line = stat.lines().next().unwrap_or_default();
-        // user, nice, system, idle, iowait, irq, softirq, steal (proc(5)); guest is part of user.
+        // The fields are user, nice, system, idle, iowait, irq, softirq and steal (proc(5)). Guest time is
+        // included in user time.
         let ticks: Vec<f64> =
             line.split_whitespace().skip(1).take(8).filter_map(|field| field.parse().ok()).collect();
         let all: f64 = ticks.iter().sum();
@@ -97,8 +98,8 @@ pub(crate) fn wait_until_quiet(roots: &[u32], longest: Duration) {
     }
 }
 
-/// Sleeps. Clippy disallows `std::thread::sleep`, because tests should wait for a condition; a benchmark also
-/// needs fixed times.
+/// Sleeps for `time`. Clippy disallows `std::thread::sleep` because tests should wait for a condition, but a
+/// benchmark also needs fixed delays.
 pub(crate) fn pause(time: Duration) {
     let deadline = Instant::now() + time;
     while let Some(left) = deadline.checked_duration_since(Instant::now()).filter(|left| !left.is_zero()) {

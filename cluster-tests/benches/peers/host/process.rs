@@ -25,7 +25,8 @@ pub(crate) fn tree(roots: &[u32]) -> BTreeSet<u32> {
     found
 }
 
-/// Returns the fields of `/proc/PID/stat` after the name; the first is the state (proc(5)).
+/// Returns the fields of `/proc/PID/stat` that follow the program's name. The first of them is the process
+/// state (proc(5)).
 fn fields(pid: u32) -> Option<Vec<String>> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let (_, rest) = stat.rsplit_once(')')?;
@@ -40,7 +41,7 @@ pub(crate) fn is_alive(pid: u32) -> bool {
 /// Returns the CPU seconds that the process trees have used, including children that have ended.
 pub(crate) fn cpu_seconds(roots: &[u32]) -> f64 {
     let ticks = |pid| -> u64 {
-        // utime, stime, cutime, cstime
+        // Sum the fields utime, stime, cutime and cstime.
         let fields = fields(pid).unwrap_or_default();
         fields.iter().skip(11).take(4).filter_map(|field| field.parse::<u64>().ok()).sum()
     };

@@ -22,23 +22,24 @@ use crate::server::{PASSWORD, address, create_users, restart};
 const GUESS_INTERVAL: Duration = Duration::from_micros(7_200);
 /// Time between the logins of two owners.
 const OWNER_INTERVAL: Duration = Duration::from_millis(100);
-/// An owner's program repeats a login after a temporary error, with this delay.
+/// Delay before an owner's mail program retries a login after a temporary error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of login attempts of an owner's program.
 const TRIES: usize = 100;
-/// Time from the last network's first attempt until the first attempts of all networks have left the queue of
-/// password checks.
+/// Time that the queue of password checks needs to process the first attempts of all networks, counted from
+/// the moment when the last network makes its first attempt.
 const QUEUE_TIME: Duration = Duration::from_secs(10);
 
-/// What the server knows about an owner. Each owner logs in once during the attack. That login costs a full
-/// password hash, because it is not in the server's cache.
+/// What the server knows about an owner. Each owner logs in once during the attack. The server must compute a
+/// full password hash for that login, because the password is not in its cache.
 #[derive(Clone, Copy, PartialEq)]
 enum Owner {
-    /// Has logged in from the same address, before the server's restart.
+    /// The owner has logged in before the server's restart, from the same address as during the attack.
     Known,
-    /// Has logged in from another address, after the restart.
+    /// The owner has logged in since the server's restart, from a different address than during the attack.
     New,
-    /// Has logged in from another address, before the restart.
+    /// The owner has logged in only before the server's restart, from a different address than during the
+    /// attack.
     First,
 }
 
@@ -66,7 +67,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             for number in 0..guesses {
                 pause((began + GUESS_INTERVAL * number as u32).saturating_duration_since(Instant::now()));
                 scope.spawn(move || {
-                    // Three of four guesses are for an account that exists.
+                    // Three out of four guesses are for an account that exists.
                     let login = address(if number % 4 == 0 { owners + number } else { number / 4 % owners });
                     let answer =
                         log_in(server, network(number % networks), &login, &format!("guess {number}"));
@@ -85,7 +86,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         (waits, attack.join())
     });
     let took = took.ok().context("the attack has failed")?;
-    // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
+    // This scenario runs its own server instead of the one in `stage`, so it records no machine load.
     let mut record = |key, value| stage.book.record(key, stage.server.name(), value, None);
     record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
     record("attack-locked", waits.iter().filter(|wait| wait.is_none()).count() as f64);
@@ -105,8 +106,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Starts the server, and logs each owner in once. The login replaces the cheap password hash by one of the
-/// default cost, for which the cache has no entry.
+/// Starts the server, and logs each owner in once. This login replaces the cheap password hash with a hash of
+/// the default cost. The login cache has no entry for the new hash.
 fn prepare(owners: usize) -> Result<TestServer> {
     raise_descriptors();
     let options = Options { log_filter: Some("info".into()), ..Options::default() };

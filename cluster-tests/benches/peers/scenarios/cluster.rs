@@ -64,7 +64,8 @@ fn deliver_to(stage: &mut BenchContext<'_>, users: &[usize]) -> Result<()> {
     Ok(())
 }
 
-/// Fetches all messages of these users, one user after the other. Records the rate if there is a key.
+/// Fetches all messages of these users, one user after the other. If `key` is given, records the rate under
+/// that key.
 fn read(stage: &mut BenchContext<'_>, users: &[usize], key: Option<&'static str>) -> Result<()> {
     let mut sessions = users.iter().map(|user| stage.imap(*user)).collect::<Result<Vec<_>>>()?;
     for session in &mut sessions {

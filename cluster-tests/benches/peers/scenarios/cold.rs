@@ -1,5 +1,5 @@
-//! The first SELECT, FETCH of envelopes and FETCH of bodies after a restart, with a warm page cache. Then the
-//! first SELECT after a restart with an empty page cache.
+//! Measures the first SELECT, the first FETCH of envelopes and the first FETCH of bodies after a restart,
+//! with a warm page cache. Then measures the first SELECT after a restart with an empty page cache.
 
 use anyhow::{Result, bail};
 
@@ -26,7 +26,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Measures SELECT of the larger mailbox. The login is not included: Dovecot starts processes for it.
+/// Measures SELECT of the larger mailbox. The time excludes the login, because Dovecot starts processes for
+/// each login.
 fn select(stage: &mut BenchContext<'_>, key: &'static str) -> Result<()> {
     let mut session = stage.imap(LARGE_USER)?;
     let meter = stage.meter();

@@ -11,7 +11,7 @@ use crate::server::address;
 
 /// Changes in one run.
 const CHANGES: usize = 200;
-/// Number of changes after which the account is read from each node, to check the nodes' reports.
+/// The account is read back from every node once per this many changes, to check what the nodes report.
 const LOOKED_AT: usize = 20;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {

@@ -18,7 +18,7 @@ use crate::server::address;
 
 const SESSIONS_PER_USER: usize = 10;
 const GAP: Duration = Duration::from_millis(10);
-/// Connections that send messages. There are enough that a slow commit does not lower the rate.
+/// Number of connections that send messages. It is high enough that a slow commit does not lower the rate.
 const SENDERS: usize = 8;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
@@ -69,7 +69,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Waits until all sessions of a user have been notified of a new message, and returns that time.
+/// Waits until all sessions of a user have been notified of a new message, and returns the time at which that
+/// happened.
 fn watch(sessions: &mut [(Imap, u64)]) -> Result<Instant> {
     for (session, known) in sessions {
         *known = session.await_more_than(*known)?;

@@ -30,9 +30,9 @@ pub(crate) struct DeliveryLoad {
 pub(crate) struct Delivered {
     pub(crate) messages: u64,
     pub(crate) octets: u64,
-    /// From the first octet sent until the last acknowledgement.
+    /// Seconds from the first octet sent until the last acknowledgement.
     pub(crate) accepted_s: f64,
-    /// From the first octet sent until the last message was visible.
+    /// Seconds from the first octet sent until the last message was visible.
     pub(crate) visible_s: f64,
 }
 
@@ -79,7 +79,8 @@ fn send(
     let deadline = Instant::now() + time;
     let mut random = random(number as u64);
     let (mut sent, mut octets, mut message) = (vec![0; users.len()], 0, Vec::new());
-    // Each connection begins with a different user, so that they do not all deliver to the same mailbox.
+    // Each connection begins with a different user, so that the connections do not all deliver to the same
+    // mailbox.
     let mut turn = number * users.len() / parcel.connections;
     while Instant::now() < deadline {
         let place = turn % users.len();

@@ -1,5 +1,5 @@
-//! A directory with a million accounts: speed of the import, disk space, memory, time of a start, latency
-//! of RCPT for existing and unknown addresses, and how long the console takes in Chromium.
+//! Measures a directory of a million accounts: import speed, disk space, memory, startup time, latency of
+//! RCPT for existing and unknown addresses, and how long the console takes to load in Chromium.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -23,9 +23,10 @@ use crate::server::{PASSWORD, PASSWORD_HASH};
 const IMPORTED_TOGETHER: usize = 50_000;
 /// Number of existing addresses that one run looks up. It looks up the same number of unknown ones.
 const LOOKUPS: usize = 20_000;
-/// Recipients in one transaction. The setting `smtp.recipients` limits them.
+/// Number of recipients in one SMTP transaction. It must not exceed the setting `smtp.recipients`.
 const ENVELOPE: usize = 500;
-/// Unknown addresses on one connection. The server closes it after 100 (`REFUSED_RECIPIENTS`).
+/// Number of unknown addresses that one connection tries. The server closes a connection after 100 refused
+/// recipients (`REFUSED_RECIPIENTS`).
 const UNKNOWN: usize = 50;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {

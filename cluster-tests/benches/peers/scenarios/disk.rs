@@ -15,7 +15,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         let meter = stage.meter();
         let rate = durable_writes(&stage.options.folder, threads, time)?;
         let load = meter.read();
-        // The figure is measured once beside each server. All results are listed as runs of Sterna.
+        // The disk is measured again for each server, but all results are recorded under Sterna's name.
         stage.book.record(key, OWN, rate, Some(load));
     }
     Ok(())

@@ -16,7 +16,7 @@ pub(super) const ENVELOPES: &str = "(UID FLAGS INTERNALDATE RFC822.SIZE ENVELOPE
 const FLAGS: &str = "(UID FLAGS)";
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    // Fill the caches. This is not measured.
+    // Warm up the caches. This step is not measured.
     let mut session = stage.imap(LARGE_USER)?;
     for mailbox in [BIG_MAILBOX, "INBOX"] {
         session.select(mailbox)?;
@@ -37,7 +37,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Fetches all messages of a mailbox over each of the connections at the same time, and checks that all
+/// Fetches all messages of a mailbox on every connection at the same time, and checks that all messages
 /// arrived. Flags are fetched ten times, because one FETCH is too short to measure.
 pub(super) fn fetch(
     stage: &mut BenchContext<'_>,

@@ -1,5 +1,6 @@
 //! Fills the two large mailboxes of one user: INBOX with 10,000 different messages of 4 kB, and another
-//! mailbox with ten copies of each. One message contains a word that no other contains, for SEARCH.
+//! mailbox with ten copies of each message. For SEARCH, one message contains a word that occurs in no other
+//! message.
 
 use anyhow::{Result, bail};
 

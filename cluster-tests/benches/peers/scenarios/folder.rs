@@ -11,8 +11,8 @@ use crate::client::imap::Imap;
 
 const SELECT: &str = "SELECT Huge";
 
-/// For each command: the key of its time figure, the key of its memory figure, and its text. SEARCH matches
-/// all messages, to get the longest possible response.
+/// For each command: the key of its time figure, the key of its memory figure, and the command itself. SEARCH
+/// matches all messages, to get the longest possible response.
 const COMMANDS: [(&str, &str, &str); 5] = [
     ("folder-select", "folder-select-memory", SELECT),
     ("folder-flags", "folder-flags-memory", "FETCH 1:* (UID FLAGS)"),

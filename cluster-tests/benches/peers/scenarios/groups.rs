@@ -1,4 +1,4 @@
-//! Lists the groups of figures with the servers that each measures, and runs them in order.
+//! Lists the groups of figures and the servers that each group measures, and runs the groups in order.
 
 use anyhow::Result;
 
@@ -21,8 +21,8 @@ pub(crate) struct Group {
 
 const BOTH: &[&str] = &["maildir", "sdbox", "sterna"];
 
-/// All groups, in the order in which they are measured. The group `rss` measures the memory after all loads
-/// since the last restart; that restart happens in the group `cluster`.
+/// All groups, in the order in which they are measured. The group `cluster` restarts the server for the last
+/// time, so the group `rss` measures the memory after all loads that follow that restart.
 pub(crate) const GROUPS: [Group; 20] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "sterna"], memory::measure),

@@ -14,9 +14,10 @@ use crate::host::meter::pause;
 use crate::results::percentile;
 use crate::server::address;
 
-/// Maximum number of messages in one run. A slow server gets fewer, because the run is also limited by time.
+/// Maximum number of messages in one run. A slow server gets fewer messages, because the run is also limited
+/// by time.
 const MESSAGES: u64 = 200;
-/// Wait before the next message, so that the server does not announce two together.
+/// Pause before the next message, so that the server does not announce two messages in one notification.
 const GAP: Duration = Duration::from_millis(10);
 const OCTETS: usize = 4_096;
 
@@ -70,7 +71,7 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Passes the time of each notification to `tell`, until that returns `false` or the connection fails.
+/// Passes the time of each notification to `tell`, until `tell` returns `false` or the connection fails.
 fn watch(mut watcher: Imap, mut known: u64, tell: impl Fn(Result<(Instant, u64)>) -> bool) {
     loop {
         let news = watcher.await_more_than(known).map(|exists| (Instant::now(), exists));

@@ -15,7 +15,7 @@ use crate::host::process::memory;
 use crate::results::OWN;
 use crate::server::address;
 
-/// Recipients of each message that is delivered before the connections are opened.
+/// Number of recipients of each message that fills the INBOXes before the connections are opened.
 const RECIPIENTS: usize = 50;
 
 /// Measures resident memory after a restart, when all users exist.
@@ -27,7 +27,7 @@ pub(super) fn measure_fresh(stage: &mut BenchContext<'_>) -> Result<()> {
     })
 }
 
-/// Measures resident memory after the groups before this one.
+/// Measures resident memory after the load of the preceding groups.
 pub(super) fn measure_loaded(stage: &mut BenchContext<'_>) -> Result<()> {
     record_resident(stage, "rss-loaded");
     Ok(())
@@ -93,13 +93,13 @@ fn idle_connections(stage: &BenchContext<'_>, is_tls: bool) -> Result<Vec<Stream
         session.idle()?;
         Ok(session.into_stream())
     };
-    // Dovecot needs a process for each connection until that hibernates, so it gets fewer connections.
+    // Dovecot needs one process per connection until the connection hibernates, so it gets fewer connections.
     let connections = if stage.server.name() == OWN { sizes.idle } else { sizes.idle / 4 };
     (0..connections).map(connect).collect()
 }
 
-/// Returns the proportional set size of the IMAP processes in octets, once it no longer changes or after 30
-/// seconds.
+/// Returns the proportional set size of the IMAP processes in octets, as soon as the size is stable. Waits at
+/// most 30 seconds for that.
 fn settled(stage: &BenchContext<'_>) -> f64 {
     const STEP: Duration = Duration::from_secs(1);
     const STEADY_STEPS: u32 = 4;

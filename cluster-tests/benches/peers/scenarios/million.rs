@@ -15,7 +15,7 @@ use crate::server::address;
 
 /// Connections that deliver messages at the same time.
 const CONNECTIONS: usize = 64;
-/// Recipients of each message that is sent. Their copies share one body.
+/// Number of recipients of each message. The recipients' copies share one body.
 const RECIPIENTS: usize = 10;
 const OCTETS: usize = 1_024;
 

@@ -92,7 +92,7 @@ fn measure_run(
         pause(Duration::from_millis(10));
     }
     let took = sent.began.elapsed().as_secs_f64();
-    // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
+    // This scenario runs its own server instead of the one in `stage`, so it records no machine load.
     stage.book.record("outgoing", stage.server.name(), messages as f64 / took, None);
     Ok(())
 }

@@ -18,7 +18,7 @@ const BATCH: usize = 500;
 const PAYLOAD: usize = 400;
 /// Entries that are taken.
 const TAKEN: usize = 5_000;
-/// One in this many entries is due. The others wait for their next attempt.
+/// One in this many entries is due. The other entries wait for their next attempt.
 const DUE_SHARE: usize = 10;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {

@@ -18,7 +18,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         ("sort", "SORT (SUBJECT) UTF-8 ALL".to_owned(), all),
         ("thread", "THREAD REFERENCES UTF-8 ALL".to_owned(), all),
     ] {
-        // Dovecot builds its indexes for the first command of each kind.
+        // Dovecot builds its indexes during the first command of each kind.
         session.command(&format!("UID {command}"))?;
         stage.runs(|stage| {
             let meter = stage.meter();

@@ -1,5 +1,5 @@
-//! SMTP deliveries until the messages are visible in INBOX, to many mailboxes and to a single one, and the
-//! server's CPU time for them.
+//! Measures SMTP delivery to many mailboxes and to a single mailbox, until the messages are visible in INBOX.
+//! Also measures the CPU time that the server uses for the deliveries.
 
 use anyhow::Result;
 
@@ -13,7 +13,7 @@ use crate::results::OWN;
 const PARCEL: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 4_096, connections: 64 };
 
 /// CPU time is measured from the first octet until the server is idle. The CPU time of deferred work, such as
-/// packing bodies, is divided by the number of all messages in this group.
+/// packing bodies, is spread evenly over all messages of this group.
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let users: Vec<usize> = (SPREAD..SPREAD + stage.options.sizes.spread).collect();
     stage.settle();

@@ -46,7 +46,7 @@ impl BenchContext<'_> {
         }
     }
 
-    /// Calls `once` as often as the option `--runs` says.
+    /// Calls `once` once for each run. The option `--runs` sets the number of runs.
     pub(crate) fn runs(&mut self, mut once: impl FnMut(&mut Self) -> Result<()>) -> Result<()> {
         (0..self.options.runs).try_for_each(|_| once(self))
     }
@@ -80,8 +80,8 @@ impl BenchContext<'_> {
         self.settle();
     }
 
-    /// As [`Self::settle_fully`], and also waits for the search index of the large mailboxes. The indexer would compete
-    /// for the processors, and it reads bodies into the caches.
+    /// As [`Self::settle_fully`], and also waits for the search index of the large mailboxes. A running
+    /// indexer would distort the measurements, because it uses CPU time and reads bodies into the caches.
     pub(crate) fn settle_after_fill(&self) {
         self.settle_fully();
         if !self.options.is_quick {

@@ -1,5 +1,6 @@
 //! STORE of one flag: for single messages, for all messages at once, and for single messages over four
-//! connections to the same mailbox. Sterna syncs each change before its reply, Dovecot does not sync flags.
+//! connections to the same mailbox. Sterna syncs each change before it replies, whereas Dovecot does not sync
+//! flags.
 
 use std::time::Instant;
 
@@ -45,8 +46,8 @@ fn one_by_one(stage: &mut BenchContext<'_>, connections: usize, key: &'static st
             }
         }
         let ended = Instant::now();
-        // The count is checked only with a single connection: if two connections make the same change, only
-        // the first one has an effect.
+        // Check the number of FETCH responses only if there is a single connection. If two connections make
+        // the same change, only the first STORE has an effect.
         if connections == 1 && session.fetched - before < stored {
             bail!("{stored} changes had only {} FETCH responses", session.fetched - before);
         }

@@ -2,7 +2,7 @@
 //!
 //! There are two figures: the octets that the server's processes wrote, and the octets that the disk counted,
 //! which include other programs and the file system's journal. Deferred work, such as packing bodies, counts
-//! in the run in which it happens. The last run waits until all of it is done.
+//! in the run in which it happens. The last run waits until all deferred work is done.
 
 use anyhow::Result;
 

@@ -12,7 +12,7 @@ use super::peer::PeerKind;
 use super::target::{PASSWORD, Ports};
 use sterna_cluster_tests::certificates::Certificates;
 
-/// User and group id that own the mailboxes. They need no entry in `/etc/passwd`.
+/// User id and group id that own the mailboxes. These ids need no entry in `/etc/passwd`.
 pub(super) const OWNER: u32 = 5000;
 
 /// Writes the configuration `folder/dovecot.conf` and the list of users.
@@ -113,14 +113,14 @@ service stats {{
     )
 }
 
-/// Keeps idle IMAP processes ready, and reuses each for up to 256 sessions.
+/// Settings that keep idle IMAP processes ready, and reuse each process for up to 256 sessions.
 const TUNED: &str = "service imap {
   service_count = 256
   process_min_avail = 4
 }
 ";
 
-/// Moves connections that are in IDLE for 3 seconds to one shared process.
+/// Settings that move a connection to a shared process after it has been in IDLE for 3 seconds.
 const HIBERNATING: &str = "imap_hibernate_timeout = 3s
 service imap {
   unix_listener imap-master {

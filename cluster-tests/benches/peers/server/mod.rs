@@ -1,4 +1,4 @@
-//! The servers, each started with a folder of its own on free loopback ports.
+//! The servers under measurement. Each runs in its own folder, on free loopback ports.
 
 mod cluster;
 mod dovecot;

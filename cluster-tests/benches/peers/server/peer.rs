@@ -55,7 +55,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    /// Writes their configuration below `folder` and starts them.
+    /// Writes the configuration of Postfix and Dovecot below `folder`, and starts both servers.
     pub(crate) fn start(folder: &Path, kind: PeerKind, users: usize) -> Result<Self> {
         if !rustix::process::geteuid().is_root() {
             bail!("Postfix and Dovecot need root: run as root, or measure Sterna alone with --peers none");
@@ -93,7 +93,7 @@ impl Peer {
         for port in [self.ports.smtp, self.ports.lmtp, self.ports.imap, self.ports.imaps] {
             wait_for("Postfix and Dovecot", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
         }
-        // A server may accept connections before it can serve them.
+        // Log in once, because a server may accept connections before it can serve them.
         Imap::log_in(self.ports.imap, None, 0).with_context(|| self.logs())?;
         Smtp::connect(self.ports.smtp).with_context(|| self.logs())?.quit()
     }

@@ -1,5 +1,5 @@
-//! Writes the configuration of Postfix: it accepts mail for the users and delivers it to Dovecot by LMTP. As
-//! by default, a queue file is synced before the `250`.
+//! Writes the configuration of Postfix: Postfix accepts mail for the users and delivers the mail to Dovecot
+//! by LMTP. It syncs each queue file before the `250`, which is its default.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use anyhow::Result;
 
 use super::target::Ports;
 
-/// Writes the configuration below `folder`. The argument of `postfix -c` is `folder/etc`.
+/// Writes the configuration below `folder`. Pass `folder/etc` to `postfix -c` to use it.
 pub(super) fn write(folder: &Path, ports: Ports) -> Result<()> {
     fs::create_dir_all(folder.join("etc"))?;
     fs::create_dir_all(folder.join("spool"))?;

@@ -13,13 +13,12 @@ use sterna_cluster_tests::server::{Options, Service, TestServer};
 use super::target::{Ports, Server, address};
 use crate::client::workers::run_workers;
 
-/// Argon2id hash of the password, with the lowest cost. The first login replaces it. The other servers
-/// compare plaintext passwords.
+/// Argon2id hash of the password, with the lowest cost. A user's first login replaces it with a hash of the
+/// default cost. Dovecot, in contrast, stores its passwords in plaintext.
 pub(crate) const PASSWORD_HASH: &str =
     "$argon2id$v=19$m=64,t=1,p=1$U3Rlcm5hQmVuY2htYXJrcw$hcqpOuNhyLepn10OT/JLVv87tJu18iNz1Hdk44BZmdA";
 
-/// Time after which Sterna packs staged bodies at the latest: the default of `bodies.segment_age_seconds`,
-/// and a margin.
+/// Maximum time until Sterna packs staged bodies: the default of `bodies.segment_age_seconds`, plus a margin.
 pub(super) const DEFERRED_WORK: Duration = Duration::from_secs(62);
 
 /// Connections that create accounts at the same time.
@@ -44,8 +43,8 @@ impl SternaServer {
     }
 }
 
-/// Returns the default settings, except that one address may open many connections and log in without TLS,
-/// and that only warnings are logged.
+/// Returns the default settings with three changes: one address may open many connections, it may log in
+/// without TLS, and only warnings are logged.
 pub(super) fn default_options() -> Options {
     let connections = "connections_per_source = 100000\n".to_owned();
     Options {

@@ -32,7 +32,7 @@ pub(crate) trait Server: Sync {
     /// Returns the server's name in the report.
     fn name(&self) -> &'static str;
 
-    /// Returns the ports of the server; for a cluster, of its first node.
+    /// Returns the ports of the server. A cluster returns the ports of its first node.
     fn ports(&self) -> Ports;
 
     /// Returns the ports of each node.
@@ -48,7 +48,7 @@ pub(crate) trait Server: Sync {
     /// Returns the processes that the benchmark started. The server's other processes are their descendants.
     fn roots(&self) -> Vec<u32>;
 
-    /// Returns those of [`Server::roots`] that serve IMAP.
+    /// Returns the processes among [`Server::roots`] that serve IMAP.
     fn imap_roots(&self) -> Vec<u32>;
 
     /// Returns the path of the CA certificate that clients must trust.
@@ -57,14 +57,13 @@ pub(crate) trait Server: Sync {
     /// Returns the server's data folder.
     fn data(&self) -> &Path;
 
-    /// Returns the time after a load by which the server has begun all its deferred work, such as packing
-    /// bodies.
+    /// Returns the longest time for which the server postpones work after a load, such as packing bodies.
     fn deferred_work(&self) -> Duration;
 
     /// Shuts the server down and starts it again. Returns the time from the start until it was ready.
     fn restart(&mut self) -> Result<Duration>;
 
-    /// Returns the nodes of Sterna; nothing for other servers.
+    /// Returns Sterna's nodes. The list is empty for other servers.
     fn nodes(&self) -> Vec<&TestServer> {
         Vec::new()
     }

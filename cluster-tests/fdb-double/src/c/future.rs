@@ -67,7 +67,7 @@ unsafe fn with(future: Handle, read: impl FnOnce(&Output) -> bool) -> Code {
     match unsafe { lend::<Future>(future) }.result() {
         Some(Ok(output)) if read(output) => 0,
         Some(Err(code)) => *code,
-        // No result yet, or one of another type.
+        // The future has no result yet, or its result has a different type.
         Some(Ok(_)) | None => errors::CLIENT_INVALID_OPERATION,
     }
 }
@@ -152,8 +152,8 @@ unsafe extern "C" fn fdb_future_get_keyvalue_array(
     unsafe { with(future, read) }
 }
 
-// No future of the double has a result of the following types, because the functions that would create such a
-// future fail with `unsupported_operation`.
+// The double never returns results of the following types, because the functions that would produce them fail
+// with `unsupported_operation`.
 
 #[unsafe(no_mangle)]
 extern "C" fn fdb_future_get_key_array(_: Handle, _: *mut *const c_void, _: *mut c_int) -> Code {

@@ -1,5 +1,5 @@
-//! FoundationDB's C functions as the Rust bindings call them: [`types`] (conversions), then one file per kind
-//! of handle. All `unsafe` code of the double is here.
+//! The C functions of FoundationDB that the Rust bindings call. Read [`types`] (conversions) first; the other
+//! files each cover one kind of handle. All `unsafe` code of the double is here.
 
 mod database;
 mod future;

@@ -60,14 +60,14 @@ extern "C" fn fdb_run_network() -> Code {
     code(network::run())
 }
 
-// SAFETY: the declaration in the C standard.
+// SAFETY: this declaration matches the one in the C standard.
 unsafe extern "C" {
     /// Registers a function to be called at exit. Returns 0 on success.
     fn atexit(function: extern "C" fn()) -> c_int;
 }
 
-/// Aborts if the network thread still runs at exit. At that point the real library destroys objects that its
-/// network thread uses.
+/// Aborts if the network thread still runs at exit. That would be a bug with the real library, which at exit
+/// destroys objects that its network thread uses.
 extern "C" fn check_network_is_over() {
     if !network::is_over() {
         std::process::abort();

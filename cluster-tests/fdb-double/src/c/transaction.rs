@@ -233,7 +233,8 @@ unsafe extern "C" fn fdb_transaction_on_error(tr: Handle, code: Code) -> Handle 
     future_handle(unsafe { transaction(tr) }.on_error(code))
 }
 
-// Functions that the bindings link to and Sterna does not call: all fail with `unsupported_operation`.
+// The bindings link to the following functions, but Sterna does not call them. They all fail with
+// `unsupported_operation`.
 
 fn unsupported() -> Handle {
     future_handle(Future::failing(errors::UNSUPPORTED_OPERATION))

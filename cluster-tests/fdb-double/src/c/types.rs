@@ -60,7 +60,7 @@ pub(super) fn code(result: Result<(), Code>) -> Code {
     result.err().unwrap_or(0)
 }
 
-/// C's `FDBKeyValue`, which FoundationDB's header packs to four octets.
+/// C's `FDBKeyValue`, which FoundationDB's header packs with an alignment of four octets.
 #[derive(Debug, Clone, Copy)]
 #[repr(C, packed(4))]
 pub(crate) struct RawPair {
@@ -76,7 +76,8 @@ unsafe impl Send for RawPair {}
 unsafe impl Sync for RawPair {}
 
 impl RawPair {
-    /// Creates a pair that points to `key` and `value`. It is valid as long as their octets do not move.
+    /// Creates a pair that points to `key` and `value`. The pair is valid as long as the octets of `key` and
+    /// `value` do not move.
     pub(crate) fn new(key: &[u8], value: &[u8]) -> Self {
         let length = |octets: &[u8]| c_int::try_from(octets.len()).expect("a bounded length");
         Self {

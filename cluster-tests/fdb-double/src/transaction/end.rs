@@ -58,7 +58,7 @@ impl Transaction {
         *state.read_version.get_or_insert_with(|| history.read_version())
     }
 
-    /// Commits a transaction without writes, which always succeeds, and starts its watches.
+    /// Commits a transaction that has no writes, and starts its watches. Such a commit always succeeds.
     fn read_only(self: &Arc<Self>, state: &mut State, future: Arc<Future>) {
         let (watches, stamps) = (std::mem::take(&mut state.watches), std::mem::take(&mut state.stamps));
         let cluster = self.database.cluster.clone();
@@ -99,7 +99,7 @@ impl Transaction {
         self.state.lock().committed
     }
 
-    /// `fdb_transaction_get_versionstamp`: available after the commit.
+    /// `fdb_transaction_get_versionstamp`. The result is available after the commit.
     pub(crate) fn versionstamp(self: &Arc<Self>) -> Arc<Future> {
         let future = Future::new();
         let (transaction, waiting) = (self.clone(), future.clone());
@@ -140,7 +140,7 @@ impl Transaction {
         future
     }
 
-    /// `fdb_transaction_reset`, also used by `fdb_transaction_destroy` to cancel pending results.
+    /// `fdb_transaction_reset`. `fdb_transaction_destroy` also calls this method, to cancel pending results.
     pub(crate) fn reset(self: &Arc<Self>) {
         let transaction = self.clone();
         network::spawn(move || transaction.start_over(false));

@@ -70,7 +70,7 @@ impl Transaction {
         })
     }
 
-    /// `fdb_transaction_watch`: active from the commit on.
+    /// `fdb_transaction_watch`. The watch becomes active when the transaction commits.
     pub(crate) fn watch(self: &Arc<Self>, key: Vec<u8>) -> Arc<Future> {
         let future = Future::new();
         let watched = future.clone();
@@ -124,7 +124,8 @@ fn check_readable(state: &State, key: &[u8]) -> Result<(), Code> {
     if key >= END && !state.options.system_keys { Err(errors::KEY_OUTSIDE_LEGAL_RANGE) } else { Ok(()) }
 }
 
-/// Checks the end of a range, which may be the end of all user keys.
+/// Checks the end of a range that the transaction reads. Unlike a key, it may equal the end of the user key
+/// space.
 fn check_end(state: &State, key: &[u8]) -> Result<(), Code> {
     if key > END && !state.options.system_keys { Err(errors::KEY_OUTSIDE_LEGAL_RANGE) } else { Ok(()) }
 }

@@ -16,7 +16,7 @@ use crate::overlay::Overlay;
 /// Interval of retries while the cluster is configured as `away`.
 const AWAY: Duration = Duration::from_millis(5);
 
-/// A transaction. The client holds one reference, calls in progress hold the others.
+/// A transaction. The client holds one reference to it, and each call in progress holds another.
 pub(crate) struct Transaction {
     pub(crate) database: Arc<Database>,
     pub(crate) state: Mutex<State>,
@@ -34,9 +34,9 @@ pub(crate) struct State {
     /// Futures that wait for the versionstamp.
     pub(crate) stamps: Vec<Arc<Future>>,
     pub(crate) committing: bool,
-    /// Version of the commit; -1 before it and for read-only transactions.
+    /// Version of the commit. It is -1 before the commit, and for read-only transactions.
     pub(crate) committed: i64,
-    /// The first error of a write. The next read or the commit returns it.
+    /// The first error that a write caused. The next read or the commit returns this error.
     pub(crate) deferred: Option<Code>,
     /// Set when the transaction was cancelled or has timed out.
     pub(crate) dead: Option<Code>,
@@ -44,7 +44,7 @@ pub(crate) struct State {
     pub(crate) began: Instant,
     // Results that the client waits for.
     pending: Vec<Weak<Future>>,
-    // Raised by each reset, so that earlier timers are ignored.
+    // Incremented by each reset, so that timers from before the reset are ignored.
     pub(crate) life: u64,
 }
 
@@ -76,8 +76,8 @@ impl State {
         self.dead.or(self.deferred).or(committing)
     }
 
-    /// Returns the transaction's size as FoundationDB counts it, to our understanding: keys and values of
-    /// mutations, and keys of conflict ranges.
+    /// Returns the transaction's size as we understand FoundationDB to count it: the keys and values of
+    /// mutations, plus the keys of conflict ranges.
     pub(crate) fn octets(&self) -> i64 {
         let ranges = self.read_conflicts.iter().chain(&self.write_conflicts);
         let ranges: usize = ranges.map(|(begin, end)| begin.len() + end.len()).sum();
@@ -92,7 +92,7 @@ impl State {
         (ranges + mutations.sum::<usize>()) as i64
     }
 
-    /// Removes and returns all pending results, for the caller to fail.
+    /// Removes and returns all pending futures, so that the caller can complete them with an error.
     pub(crate) fn take_pending(&mut self) -> Vec<Arc<Future>> {
         let watches = std::mem::take(&mut self.watches).into_iter().map(|watch| watch.future);
         let stamps = std::mem::take(&mut self.stamps);
@@ -126,7 +126,7 @@ impl Transaction {
         });
     }
 
-    /// Runs a call that has a result on the network thread, after earlier calls.
+    /// Runs a call on the network thread, after earlier calls, and returns a future for its result.
     pub(crate) fn ask(
         self: &Arc<Self>,
         answer: impl FnOnce(&Arc<Self>, &mut State) -> Result<Output, Code> + Send + 'static,
@@ -163,7 +163,7 @@ impl Transaction {
         state.pending.push(Arc::downgrade(future));
     }
 
-    /// Returns the read version and obtains one if necessary.
+    /// Returns the transaction's read version. Obtains one first if the transaction has none.
     pub(crate) fn version(&self, state: &mut State) -> Result<i64, Code> {
         let life = self.database.control(|control| control.life);
         let mut history = self.database.cluster.history.lock();

@@ -1,4 +1,4 @@
-//! Writes of a transaction. The next read or the commit reports their errors.
+//! Writes of a transaction. If a write fails, the next read or the commit reports the error.
 
 use std::sync::Arc;
 
@@ -132,7 +132,7 @@ fn cut(mut key: Vec<u8>) -> Vec<u8> {
     key
 }
 
-/// Splits off the last four octets, which state the versionstamp's offset in little-endian.
+/// Splits off the last four octets, which hold the versionstamp's offset as a little-endian number.
 fn placed(octets: &[u8]) -> Result<(Vec<u8>, usize), Code> {
     let (template, at) = octets.split_last_chunk::<4>().ok_or(errors::CLIENT_INVALID_OPERATION)?;
     let at = u32::from_le_bytes(*at) as usize;

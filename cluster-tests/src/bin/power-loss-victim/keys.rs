@@ -31,7 +31,7 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     let content = Content::new(task.seed);
     let pairs = loop {
         match database.run(async |tx| content.read(tx).await).await {
-            // On a slow machine versions expire before everything is read.
+            // Retry, because on a slow machine the read version can expire before everything is read.
             Err(Error::Overloaded(_)) => {}
             read => break read?,
         }
@@ -69,7 +69,7 @@ struct Content {
     has_long_values: bool,
 }
 
-/// Changes of one transaction to its client's slots, in this order.
+/// Changes that one transaction makes to its client's slots: it first clears slots, then sets slots.
 struct Work {
     cleared: std::ops::Range<u8>,
     set: Vec<(u8, usize)>,
@@ -90,8 +90,8 @@ impl Content {
         Work { cleared, set: (0..count).map(|_| one()).collect() }
     }
 
-    /// Returns the slots of a client after `count` transactions: which transaction wrote each of them, and
-    /// its length.
+    /// Returns the slots of a client after `count` transactions. Each slot maps to the number of the
+    /// transaction that wrote it and the length of its value.
     fn slots(&self, client: u8, count: u64) -> BTreeMap<u8, (u64, usize)> {
         let mut slots = BTreeMap::new();
         for number in 1..=count {
@@ -148,7 +148,8 @@ impl Content {
         left_behind.sort();
         stamped.sort();
         ensure!(left_behind == stamped, "{} versions, due are {}", left_behind.len(), stamped.len());
-        // With long values in the log, the store's own maintenance also commits, so gaps are allowed.
+        // If long values are stored in the log, the store's own maintenance also makes commits, so the
+        // versions may have gaps.
         let has_gap = versions.windows(2).any(|two| two[1] != two[0] + 1);
         ensure!(self.has_long_values || !has_gap, "versions are no prefix: {versions:?}");
         Ok(counts)
@@ -205,7 +206,8 @@ impl Client {
         Ok(())
     }
 
-    /// Returns false if expected data is missing. Repeating a committed transaction changes nothing.
+    /// Runs the client's transaction `number`. Returns false if data of its earlier transactions is missing
+    /// or wrong. Repeating a committed transaction changes nothing.
     async fn transact(&self, tx: &mut Transaction, number: u64) -> sterna_storage::Result<bool> {
         let client = self.number;
         let header = tx.get(&[b'h', client]).await?.map(|value| value.to_vec());

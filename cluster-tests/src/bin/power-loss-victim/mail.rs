@@ -1,5 +1,5 @@
-//! Workload of messages in a mailbox. Their bodies are staged, packed and collected; long ones are stored as
-//! separate objects. Some messages are expunged again.
+//! Workload of messages in a mailbox. Their bodies are staged, packed and collected; long bodies are stored
+//! as separate objects. Some messages are expunged again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,8 +46,8 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     let stores = loop {
         match Stores::open(&task, &database).await {
             Ok(stores) => break stores,
-            // The store's own maintenance also commits, and versions expire quickly here, so the check may
-            // need a retry.
+            // The check may need a retry, because the store's own maintenance commits concurrently and
+            // versions expire quickly with the test's settings.
             Err(error) if error.downcast_ref().is_some_and(Error::is_retryable) => {}
             Err(error) => return Err(error),
         }
@@ -57,7 +57,7 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     let upkeep = tokio::spawn(stores.clone().keep_up(is_over.clone()));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|client| {
-            // Numbers are not reused in later runs.
+            // Each run and each client has its own range of message numbers, so no number is reused.
             let first = task.life * 1_000_000 + client * 10_000;
             tokio::spawn(stores.clone().deliver(first, share.clone(), task.commits))
         })
@@ -71,8 +71,8 @@ pub(crate) async fn run(task: Task) -> Result<()> {
     Ok(())
 }
 
-/// Reports an error, unless it is retryable. Such errors are expected on a slow machine, because versions
-/// expire quickly here.
+/// Reports an error, unless it is retryable. Retryable errors are expected on a slow machine, because
+/// versions expire quickly with the test's settings.
 fn complain(number: u64, error: &Error) {
     if !error.is_retryable() && !matches!(error, Error::Overloaded(_)) {
         say(&format!("failed {number} {error:?}"));
@@ -118,7 +118,7 @@ impl Stores {
         Ok(stores)
     }
 
-    /// Reads and reports each message, and checks that counters, usage and bodies agree with them.
+    /// Reads and reports each message, and checks that counters, usage and bodies agree with the messages.
     async fn check(&self) -> Result<()> {
         let kept = self.store.status(ACCOUNT, self.inbox).await?;
         let mut counted = Counters::new(kept.uid_validity);

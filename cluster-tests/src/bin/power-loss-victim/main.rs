@@ -1,5 +1,6 @@
 //! The program that the power-loss tests kill. It opens the stores in a folder, checks and reports their
-//! content, and then writes until it has made its commits. It reports each commit once it is acknowledged.
+//! content, and then writes until it has made its commits. It reports each commit as soon as the store has
+//! acknowledged it.
 //!
 //! Its arguments are the folder, the seed, the number of the run, the workload, the number of commits, and
 //! `honest` or `liar`: a liar reports commits before they are made, which the tests must detect. It prints
@@ -37,8 +38,8 @@ struct Task {
 }
 
 impl Task {
-    /// Returns the engine's settings. Its sizes are so small that flushes, compactions and new log files
-    /// happen every few commits.
+    /// Returns the engine's settings. The sizes in them are so small that flushes, compactions and new log
+    /// files happen every few commits.
     fn engine(&self) -> LocalConfig {
         let pick = |shift: u32, from: [u64; 4]| from[(self.seed >> shift) as usize % 4];
         LocalConfig {

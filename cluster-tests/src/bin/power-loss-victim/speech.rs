@@ -1,4 +1,4 @@
-//! Prints the program's reports. Each is handed to the kernel before the program continues.
+//! Prints the program's reports. Each report is flushed to the kernel before the program continues.
 
 use std::io::Write;
 
