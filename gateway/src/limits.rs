@@ -197,9 +197,8 @@ pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 6
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
-/// After this many unsuccessful attempts from a source, the node no longer compares that source's passwords
-/// with the SCRAM keys to rank their checks.
-pub const SCREENED_ATTEMPTS: usize = 5;
+/// Unsuccessful attempts after which stored password hints no longer improve the rank of a source's attempts.
+pub const STORED_HINT_FAILURES: usize = 5;
 /// Timeout for reading an account's stored logins while password checks are queued. After a timeout the
 /// source is treated as unknown.
 pub const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);

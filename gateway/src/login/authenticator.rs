@@ -51,6 +51,8 @@ pub struct LoginConfig {
     pub identity_providers: Vec<IdentityProviderConfig>,
     /// Whether keys for SCRAM are stored. If so, SCRAM is offered once keys exist for all passwords.
     pub scram: bool,
+    /// Whether a hint of each password is stored, to rank logins during an attack.
+    pub stored_hints: bool,
 }
 
 impl LoginConfig {
@@ -76,6 +78,7 @@ impl Default for LoginConfig {
             sql: Vec::new(),
             identity_providers: Vec::new(),
             scram: true,
+            stored_hints: true,
         }
     }
 }
@@ -106,6 +109,8 @@ struct Shared {
     mechanisms: Mechanisms,
     /// Whether keys for SCRAM are stored.
     stores_scram_keys: bool,
+    /// Whether password hints are stored.
+    stores_hints: bool,
     /// Whether SCRAM works for all accounts.
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
@@ -141,6 +146,9 @@ struct LoginAttempt {
     prepared: Secret<String>,
     credential_hash: [u8; 32],
     attempt: AttemptKeys,
+    /// The hint that is stored for this password if it is right. Always 0 if hints are switched off, so that the
+    /// next login overwrites an older hint.
+    stored_hint: u8,
     source: IpAddr,
 }
 
@@ -164,6 +172,7 @@ impl Authenticator {
                 .collect::<Result<_, _>>()?,
             mechanisms: config.mechanisms(),
             stores_scram_keys: config.scram,
+            stores_hints: config.stored_hints,
             offers_scram: AtomicBool::new(false),
             throttle: Mutex::new(Throttle::new()),
             recent_logins: RecentLogins::default(),
@@ -371,7 +380,9 @@ impl Authenticator {
         let hint =
             Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
         let attempt = AttemptKeys { hint, ..self.shared.attempt_keys(&whom, source, fingerprint) };
-        Ok(LoginAttempt { account, prepared, credential_hash, attempt, source })
+        let stored_hint =
+            if self.shared.stores_hints { self.shared.directory.password_hint(&whom, &prepared) } else { 0 };
+        Ok(LoginAttempt { account, prepared, credential_hash, attempt, stored_hint, source })
     }
 }
 
@@ -399,10 +410,7 @@ impl Shared {
     /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
     async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
         let check = async {
-            let Some(asker) = Box::pin(self.priority(claim)).await else {
-                self.finish(claim.attempt, Verification::Evicted);
-                return Err(LoginError::Unavailable);
-            };
+            let asker = Box::pin(self.priority(claim)).await;
             let (outcome, result) = match Box::pin(self.find_password(claim, asker)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
@@ -412,6 +420,9 @@ impl Shared {
                 Err(_) => (Verification::Unchecked, Err(LoginError::Unavailable)),
             };
             self.finish(claim.attempt, outcome);
+            if let (Ok(VerifiedPassword::Own), Some(account)) = (result, &claim.account) {
+                self.recent_logins.record_hint(account.id, claim.stored_hint);
+            }
             result
         };
         self.recent_successes.try_get_with(claim.credential_hash, check).await.map_err(|error| *error)

@@ -168,9 +168,8 @@ impl PasswordPool {
         &self,
         prepared: Secret<String>,
         salt: [u8; 16],
-        priority: CheckPriority,
     ) -> Result<ScramVerifier, PasswordError> {
-        self.run(priority, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
+        self.run(CheckPriority::High, move || scram::derive(&prepared, &salt, scram::ITERATIONS)).await
     }
 
     /// Returns whether the hash should be replaced at the next login. That is the case if it was imported

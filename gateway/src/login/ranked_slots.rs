@@ -18,11 +18,11 @@ pub struct Rank {
 /// What the node knows about a password before it computes the hash.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Likelihood {
-    /// The password matches the account's hint or its SCRAM keys.
+    /// The password matches the hint in this node's memory, as one wrong password in 65,536 does.
     #[default]
     Likely,
-    /// The password has not yet been compared with the SCRAM keys.
-    Unscreened,
+    /// The password matches the account's stored hint, as one wrong password in 16 does.
+    Possible,
     /// Nothing suggests that the password is right.
     Unlikely,
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use sterna_storage::Result;
 use sterna_storage::limits::RECENT_LOGINS;
-use sterna_storage::mailstore::{MailStore, RecentLogin};
+use sterna_storage::mailstore::{LoginHistory, MailStore, RecentLogin};
 use sterna_storage::types::{AccountId, Credential, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -27,8 +27,28 @@ struct State {
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
+    /// Hints of verified passwords. Each is stored with the next logins of its account, so it causes no commit.
+    hints: HashMap<AccountId, u8>,
     /// The store for logins; set while [`RecentLogins::run`] runs.
     store: Option<MailStore>,
+}
+
+impl State {
+    fn pending_histories(&self) -> Vec<(AccountId, LoginHistory)> {
+        let history = |(account, logins): (&AccountId, &Vec<RecentLogin>)| {
+            (
+                *account,
+                LoginHistory { logins: logins.clone(), password_hint: self.hints.get(account).copied() },
+            )
+        };
+        self.pending.iter().map(history).collect()
+    }
+}
+
+/// Returns whether the history has a recent login from this source.
+pub(super) fn has_source(history: &LoginHistory, source: IpAddr) -> bool {
+    let since = Timestamp::now().minus(limits::SOURCE_KNOWN);
+    history.logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
 }
 
 impl RecentLogins {
@@ -66,19 +86,27 @@ impl RecentLogins {
         // Read the pending logins before the stored ones. A login stays pending until it is stored, so this
         // order misses none.
         let pending = self.0.lock().pending.get(&account).cloned().unwrap_or_default();
-        Ok(RecentLogin::newest([pending, store.logins(account).await?].concat(), Timestamp::now()))
+        Ok(RecentLogin::newest(
+            [pending, store.login_history(account).await?.logins].concat(),
+            Timestamp::now(),
+        ))
     }
 
-    /// Returns whether the account has a stored login from this source, on any node. Returns false if the
-    /// stored logins cannot be read quickly.
-    pub(super) async fn has_source(&self, account: AccountId, source: IpAddr) -> bool {
-        let Some(store) = self.0.lock().store.clone() else { return false };
-        let Ok(Ok(logins)) = tokio::time::timeout(limits::KNOWN_SOURCE_TIMEOUT, store.logins(account)).await
-        else {
-            return false;
-        };
-        let since = Timestamp::now().minus(limits::SOURCE_KNOWN);
-        logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
+    /// Records the hint of a password that was just verified.
+    pub(super) fn record_hint(&self, account: AccountId, hint: u8) {
+        let hints = &mut self.0.lock().hints;
+        if hints.len() >= limits::LOGIN_RECORDED_ENTRIES {
+            hints.clear();
+        }
+        hints.insert(account, hint);
+    }
+
+    /// Returns what all nodes have stored about the account's logins. Returns an empty history if the stored one
+    /// cannot be read quickly.
+    pub(super) async fn stored(&self, account: AccountId) -> LoginHistory {
+        let Some(store) = self.0.lock().store.clone() else { return LoginHistory::default() };
+        let read = tokio::time::timeout(limits::KNOWN_SOURCE_TIMEOUT, store.login_history(account)).await;
+        read.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// Stores the pending logins at intervals, and once more after `stop` is cancelled.
@@ -102,7 +130,7 @@ impl RecentLogins {
     }
 
     async fn store_pending(&self, store: &MailStore) {
-        let all: Vec<_> = self.0.lock().pending.clone().into_iter().collect();
+        let all = self.0.lock().pending_histories();
         for batch in all.chunks(limits::LOGIN_BATCH_ACCOUNTS) {
             match store.add_logins(batch, Timestamp::now()).await {
                 Ok(()) => {}
@@ -114,7 +142,10 @@ impl RecentLogins {
             let mut state = self.0.lock();
             for (account, stored) in batch {
                 let mut pending = state.pending.remove(account).unwrap_or_default();
-                pending.retain(|login| !stored.contains(login));
+                pending.retain(|login| !stored.logins.contains(login));
+                if state.hints.get(account) == stored.password_hint.as_ref() {
+                    state.hints.remove(account);
+                }
                 state.pending.extend((!pending.is_empty()).then_some((*account, pending)));
             }
         }
@@ -167,8 +198,9 @@ mod tests {
         let stop = CancellationToken::new();
         let mut running = Box::pin(other.clone().run(store.clone(), stop.clone()));
         assert!(futures::poll!(&mut running).is_pending());
-        assert!(other.has_source(AccountId(2), HOME.to_ipv6_mapped().into()).await, "of the other node");
-        assert!(!other.has_source(AccountId(2), Ipv4Addr::new(192, 0, 2, 2).into()).await);
+        let history = other.stored(AccountId(2)).await;
+        assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "of the other node");
+        assert!(!has_source(&history, Ipv4Addr::new(192, 0, 2, 2).into()));
         stop.cancel();
         running.await;
         assert_eq!(count(&one).await, 2, "stored at the shutdown");

@@ -305,6 +305,8 @@ pub struct LoginSection {
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
+    /// Whether a hint of each password is stored, to rank logins during an attack.
+    pub stored_hints: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
     /// SQL databases with password hashes.
@@ -325,6 +327,7 @@ impl Default for LoginSection {
             password_characters: 12,
             cut_off_seconds: DirectoryConfig::default().stale_login_limit.as_secs(),
             scram: false,
+            stored_hints: true,
             ldap: Vec::new(),
             sql: Vec::new(),
             oidc: Vec::new(),
@@ -343,6 +346,7 @@ impl LoginSection {
             ldap: self.ldap.iter().map(LdapSection::ldap_config).collect(),
             sql: self.sql.iter().map(SqlSection::sql_config).collect(),
             scram: self.scram,
+            stored_hints: self.stored_hints,
             identity_providers: self.oidc.iter().map(OidcSection::provider_config).collect(),
         }
     }

@@ -30,6 +30,7 @@ mod keys;
 mod lookup;
 mod mail_rule;
 mod model;
+mod password_hint;
 mod personal_alias;
 mod records;
 mod relay_recipients;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::Counters;
 use super::checkpoints::codec::{self, CheckpointHeader};
-use super::commands::logins::LoginsRecord;
+use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
@@ -55,7 +55,7 @@ pub(crate) const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<Sched
 pub(crate) const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
 
 /// Checks of recent logins and push subscriptions.
-pub(crate) const DEVICE_CHECKS: &[Check] = &[record::<LoginsRecord>, record::<PushSubscriptions>];
+pub(crate) const DEVICE_CHECKS: &[Check] = &[record::<LoginHistory>, record::<PushSubscriptions>];
 
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;

@@ -40,7 +40,7 @@ pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
 pub use commands::copy_move::{CopyTarget, CopyUid};
 pub use commands::deleted::{DeletedMail, DeletedMessage};
-pub use commands::logins::RecentLogin;
+pub use commands::logins::{LoginHistory, RecentLogin};
 pub use commands::mailboxes::Mailbox;
 pub use commands::metadata::{MetadataChange, MetadataEntry};
 pub use commands::push::{PushSubscription, PushSubscriptions};

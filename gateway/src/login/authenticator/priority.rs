@@ -2,138 +2,151 @@
 
 use std::time::Instant;
 
-use aws_lc_rs::constant_time::verify_slices_are_equal;
-use sterna_storage::directory::{Account, ScramVerifier};
+use sterna_storage::mailstore::LoginHistory;
 
 use super::{LoginAttempt, Shared};
 use crate::limits;
 use crate::login::password::CheckPriority;
-use crate::login::ranked_slots::{Likelihood, Rank};
+use crate::login::ranked_slots::Likelihood;
+use crate::login::recent_logins::has_source;
 
 impl Shared {
-    /// Returns the priority of the attempt's password check, or `None` if the attempt was evicted from a full queue.
-    pub(super) async fn priority(&self, claim: &LoginAttempt) -> Option<CheckPriority> {
+    /// Returns the priority of the attempt's password check.
+    pub(super) async fn priority(&self, claim: &LoginAttempt) -> CheckPriority {
         let (is_known, mut rank) = {
             let (mut throttle, now) = (self.throttle.lock(), Instant::now());
             (throttle.is_known(claim.attempt, now), throttle.rank(claim.attempt, now))
         };
         if is_known {
-            return Some(CheckPriority::High);
+            return CheckPriority::High;
         }
         if !self.passwords.is_contended() {
-            return Some(CheckPriority::Low(rank));
+            return CheckPriority::Low(rank);
         }
-        // The throttle knows only the logins on this node since the node started. The stored logins cover all
-        // nodes.
-        if let Some(account) = &claim.account
-            && self.recent_logins.has_source(account.id, claim.source).await
-        {
-            return Some(CheckPriority::High);
+        // The throttle knows only the logins on this node since the node started. The history covers all nodes.
+        let history = match &claim.account {
+            Some(account) => self.recent_logins.stored(account.id).await,
+            None => LoginHistory::default(),
+        };
+        if has_source(&history, claim.source) {
+            return CheckPriority::High;
         }
-        if self.stores_scram_keys
-            && rank.likelihood == Likelihood::Unlikely
-            && rank.failures < limits::SCREENED_ATTEMPTS
-        {
-            rank.likelihood = self.screen(claim, rank).await?;
+        // A missing hint counts as 0. So the same share of wrong passwords matches for every login name, and the
+        // response times do not show which accounts exist.
+        let matches = self.stores_hints && claim.stored_hint == history.password_hint.unwrap_or(0);
+        if matches && rank.failures < limits::STORED_HINT_FAILURES {
+            rank.likelihood = rank.likelihood.min(Likelihood::Possible);
         }
-        Some(CheckPriority::Low(rank))
-    }
-
-    /// Compares the password with the account's SCRAM keys, which takes about a tenth of the time of a
-    /// password hash. Returns `None` if the attempt was evicted.
-    ///
-    /// Keys are derived from the password even if the account has no stored keys or does not exist, so that
-    /// the response time does not reveal either case.
-    async fn screen(&self, claim: &LoginAttempt, rank: Rank) -> Option<Likelihood> {
-        let account = claim.account.as_deref();
-        let salt = account.and_then(|account| self.directory.scram_salt_of(&account.address));
-        let priority = CheckPriority::Low(Rank { likelihood: Likelihood::Unscreened, ..rank });
-        let derived =
-            self.passwords.scram_verifier(claim.prepared.clone(), salt.unwrap_or_default(), priority);
-        let derived = derived.await.ok()?;
-        let is_match = account.is_some_and(|account| self.has_keys(account, &derived));
-        Some(if is_match { Likelihood::Likely } else { Likelihood::Unlikely })
-    }
-
-    /// Returns whether `derived` equals the stored keys of the account's password or of its temporary password.
-    fn has_keys(&self, account: &Account, derived: &ScramVerifier) -> bool {
-        let temporary = account.temporary_password.as_ref().map(|password| &password.hash);
-        (account.password_hash.iter().chain(temporary))
-            .filter_map(|hash| self.directory.open_scram_keys(&account.address, account.scram_keys_of(hash)?))
-            .any(|stored| verify_slices_are_equal(stored.keys.expose(), derived.keys.expose()).is_ok())
+        CheckPriority::Low(rank)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
+    use std::net::{IpAddr, Ipv4Addr};
 
-    use futures::StreamExt as _;
-    use futures::stream::FuturesUnordered;
+    use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage::directory::{Directory, NewAccount, NewDomain};
     use sterna_storage::kv::{Database, MemoryEngine};
+    use sterna_storage::mailstore::{MailStore, MailStoreConfig};
     use sterna_storage::types::Secret;
+    use tokio_util::sync::CancellationToken;
 
     use super::*;
+    use crate::login::protocol::Protocol;
+    use crate::login::sasl::Accepted;
     use crate::login::{Authenticator, LoginConfig};
 
-    /// Returns an authenticator that has never seen a login. Its directory contains ann@a.example with the
-    /// password `right`.
-    async fn restarted_node() -> Authenticator {
-        let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
-        let directory = directory.with_cluster_key(Secret::new([7; 32]));
-        let config = LoginConfig { hash_memory_kib: 64, hash_passes: 1, ..LoginConfig::default() };
-        let authenticator = Authenticator::new(directory.clone(), &config).expect("valid costs");
-        directory.create_domain(NewDomain::named("a.example".parse().expect("name"))).await.expect("made");
-        let address = "ann@a.example".parse().expect("address");
-        let stored = authenticator.store(&address, "right").await.expect("hashes");
-        let new = NewAccount { password_hash: Some(stored.hash), ..NewAccount::at(address) };
-        let ann = directory.create_account(new, async |_, _| Ok(())).await.expect("made");
-        let add_keys = |account: &mut Account| {
-            account.scram.extend(stored.scram.clone());
-            Ok(())
-        };
-        directory.update_account(ann.id, add_keys).await.expect("updated");
-        authenticator
+    const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+    const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
+
+    /// The stores of a cluster with the account ann@a.example, which has the password `right`.
+    struct Cluster {
+        directory: Directory,
+        store: MailStore,
+        _folder: tempfile::TempDir,
     }
 
-    #[tokio::test]
-    async fn only_right_password_passes_screening() {
-        let node = restarted_node().await;
-        let held = node.shared.passwords.hold_low_slots().await;
-        let mut ranked = FuturesUnordered::new();
-        for (number, (login, password)) in (1..).zip([("ann", "wrong"), ("bob", "right"), ("ann", "right")]) {
-            let source = Ipv4Addr::new(10, 0, number, 1).into();
-            let claim = node.claim(login, &Secret::new(password.to_owned()), source).await.expect("usable");
-            let shared = &node.shared;
-            let mut priority = Box::pin(async move { (number, shared.priority(&claim).await) });
-            assert!(
-                futures::poll!(&mut priority).is_pending(),
-                "screening uses the slots of unknown clients"
-            );
-            ranked.push(priority);
+    impl Cluster {
+        async fn new() -> Self {
+            let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+            let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+            let bodies =
+                BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+            let store = MailStore::new(db.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
+            let directory = Directory::open(db).await.expect("opens").with_cluster_key(Secret::new([7; 32]));
+            directory
+                .create_domain(NewDomain::named("a.example".parse().expect("name")))
+                .await
+                .expect("made");
+            let cluster = Self { directory, store, _folder: folder };
+            let hash = cluster.node(true).await.passwords().hash("right").await.expect("hashes");
+            let address = "ann@a.example".parse().expect("address");
+            let new = NewAccount { password_hash: Some(hash), ..NewAccount::at(address) };
+            let mailboxes = |id, domain| cluster.store.init_account(id, domain);
+            cluster.directory.create_account(new, mailboxes).await.expect("made");
+            cluster
         }
-        drop(held);
-        while let Some((number, priority)) = ranked.next().await {
-            let likelihood = if number == 3 { Likelihood::Likely } else { Likelihood::Unlikely };
-            assert_eq!(
-                priority,
-                Some(CheckPriority::Low(Rank { likelihood, failures: 0 })),
-                "attempt {number}"
-            );
+
+        /// Starts a node that can read the stored logins.
+        async fn node(&self, stored_hints: bool) -> Authenticator {
+            let config =
+                LoginConfig { hash_memory_kib: 64, hash_passes: 1, stored_hints, ..LoginConfig::default() };
+            let node = Authenticator::new(self.directory.clone(), &config).expect("valid costs");
+            let mut run =
+                Box::pin(node.recent_logins().clone().run(self.store.clone(), CancellationToken::new()));
+            assert!(futures::poll!(&mut run).is_pending());
+            node
+        }
+
+        /// Logs in on a node, and shuts that node down. Returns the stored hint.
+        async fn log_in(&self, stored_hints: bool) -> Option<u8> {
+            let (node, password) = (self.node(stored_hints).await, Secret::new("right".to_owned()));
+            let (ann, credential) =
+                node.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
+            node.login_ended(Protocol::Imap, HOME, &Ok(Accepted::Account(ann.clone(), credential)));
+            let stop = CancellationToken::new();
+            stop.cancel();
+            node.recent_logins().clone().run(self.store.clone(), stop).await;
+            self.store.login_history(ann.id).await.expect("reads").password_hint
         }
     }
 
-    #[tokio::test]
-    async fn source_with_many_failures_is_not_screened() {
-        let node = restarted_node().await;
-        let (source, right) = (Ipv4Addr::new(10, 0, 0, 1).into(), Secret::new("right".to_owned()));
-        for number in 0..limits::SCREENED_ATTEMPTS {
-            assert!(node.verify_now(&format!("nobody{number}"), &right, source).await.is_err());
-        }
+    /// Returns whether the stored hint favours this attempt while password checks are waiting.
+    async fn is_favoured(node: &Authenticator, login: &str, password: &str) -> bool {
         let _held = node.shared.passwords.hold_low_slots().await;
-        let claim = node.claim("ann", &right, source).await.expect("usable");
-        let rank = Rank { likelihood: Likelihood::Unlikely, failures: limits::SCREENED_ATTEMPTS };
-        assert_eq!(node.shared.priority(&claim).await, Some(CheckPriority::Low(rank)));
+        let claim = node.claim(login, &Secret::new(password.to_owned()), ELSEWHERE).await.expect("usable");
+        matches!(node.shared.priority(&claim).await, CheckPriority::Low(rank) if rank.likelihood == Likelihood::Possible)
+    }
+
+    #[tokio::test]
+    async fn stored_hint_favours_owner_on_other_nodes() {
+        let cluster = Cluster::new().await;
+        assert!(
+            cluster.log_in(true).await.is_some_and(|hint| hint != 0),
+            "0 would match without being stored"
+        );
+        let node = cluster.node(true).await;
+        assert!(is_favoured(&node, "ann", "right").await);
+        for login in ["ann", "nobody"] {
+            let mut favoured = 0;
+            for number in 0..1_600 {
+                favoured += usize::from(is_favoured(&node, login, &format!("guess {number}")).await);
+            }
+            assert!((60..140).contains(&favoured), "{favoured} of 1,600 guesses for {login}");
+        }
+        for number in 0..limits::STORED_HINT_FAILURES {
+            let wrong = Secret::new("wrong".to_owned());
+            assert!(node.verify_now(&format!("nobody{number}"), &wrong, ELSEWHERE).await.is_err());
+        }
+        assert!(!is_favoured(&node, "ann", "right").await, "the source has failed too often");
+    }
+
+    #[tokio::test]
+    async fn login_overwrites_hint_once_hints_are_off() {
+        let cluster = Cluster::new().await;
+        assert_ne!(cluster.log_in(true).await, Some(0));
+        assert_eq!(cluster.log_in(false).await, Some(0));
+        assert!(!is_favoured(&cluster.node(false).await, "ann", "right").await);
     }
 }

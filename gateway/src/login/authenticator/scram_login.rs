@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::{Authenticator, LoginError, Shared, VerifiedPassword, unavailable};
 use crate::limits;
 use crate::login::app_password;
-use crate::login::password::{CheckPriority, PasswordError, normalize};
+use crate::login::password::{PasswordError, normalize};
 use crate::login::protocol::Protocol;
 use crate::login::sasl::{Accepted, Exchange};
 use crate::login::scram::{self, Challenge, ClientProof, Request, StoredPassword};
@@ -191,8 +191,7 @@ impl Shared {
         stored_hash: &[u8],
     ) -> Option<ScramKeys> {
         let salt = self.directory.scram_salt_of(address).filter(|_| self.stores_scram_keys)?;
-        let verifier =
-            self.passwords.scram_verifier(prepared.clone(), salt, CheckPriority::High).await.ok()?;
+        let verifier = self.passwords.scram_verifier(prepared.clone(), salt).await.ok()?;
         self.directory.seal_scram_keys(address, stored_hash, &verifier)
     }
 

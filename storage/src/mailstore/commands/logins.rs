@@ -28,12 +28,17 @@ pub struct RecentLogin {
     pub at: Timestamp,
 }
 
-#[derive(Serialize, Deserialize)]
-pub(in crate::mailstore) struct LoginsRecord {
-    logins: Vec<RecentLogin>,
+/// What is stored about the logins of an account.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct LoginHistory {
+    /// Recent logins, newest first. Expired logins stay in the list until the next login is added.
+    pub logins: Vec<RecentLogin>,
+    /// The [hint](crate::directory::Directory::password_hint) of the password that last logged in.
+    #[serde(default)]
+    pub password_hint: Option<u8>,
 }
 
-impl Record for LoginsRecord {
+impl Record for LoginHistory {
     const VERSION: u8 = 1;
 }
 
@@ -57,33 +62,32 @@ impl RecentLogin {
 }
 
 impl MailStore {
-    /// Adds logins of several accounts in one transaction. Skips deleted accounts.
-    pub async fn add_logins(&self, batch: &[(AccountId, Vec<RecentLogin>)], now: Timestamp) -> Result<()> {
+    /// Adds logins of several accounts in one transaction. A new password hint replaces the stored one. Skips
+    /// deleted accounts.
+    pub async fn add_logins(&self, batch: &[(AccountId, LoginHistory)], now: Timestamp) -> Result<()> {
         let add = async |tx: &mut Transaction| {
             for (account, new) in batch {
                 match read_account(tx, *account).await {
                     Err(Error::NotFound(_)) => continue,
                     found => found?,
                 };
-                let all = [read_logins(tx, *account).await?, new.clone()].concat();
-                tx.set(
-                    keys::logins(*account),
-                    LoginsRecord { logins: RecentLogin::newest(all, now) }.encode(),
-                );
+                let old = read_history(tx, *account).await?;
+                let logins = RecentLogin::newest([old.logins, new.logins.clone()].concat(), now);
+                let password_hint = new.password_hint.or(old.password_hint);
+                tx.set(keys::logins(*account), LoginHistory { logins, password_hint }.encode());
             }
             Ok(())
         };
         self.inner.db.run_idempotent(add).await
     }
 
-    /// Returns the stored logins of an account, newest first. Expired logins stay in the list until the next
-    /// login is added.
-    pub async fn logins(&self, account: AccountId) -> Result<Vec<RecentLogin>> {
-        read_logins(&mut self.inner.db.begin(), account).await
+    /// Returns what is stored about the logins of an account.
+    pub async fn login_history(&self, account: AccountId) -> Result<LoginHistory> {
+        read_history(&mut self.inner.db.begin(), account).await
     }
 }
 
-async fn read_logins(tx: &mut Transaction, account: AccountId) -> Result<Vec<RecentLogin>> {
-    let Some(value) = tx.get(&keys::logins(account)).await? else { return Ok(Vec::new()) };
-    Ok(LoginsRecord::decode(&value)?.logins)
+async fn read_history(tx: &mut Transaction, account: AccountId) -> Result<LoginHistory> {
+    let Some(value) = tx.get(&keys::logins(account)).await? else { return Ok(LoginHistory::default()) };
+    LoginHistory::decode(&value)
 }

@@ -16,21 +16,26 @@ fn login(host: u8, seconds: i64) -> RecentLogin {
 async fn recent_logins_keep_newest_of_each_device() {
     let Fixture { store, _folder, .. } = Fixture::new().await;
     let add = async |logins: Vec<RecentLogin>, now: Timestamp| {
-        let batch = [(AccountId(99), logins.clone()), (ACCOUNT, logins)];
+        let new = LoginHistory { logins, password_hint: None };
+        let batch = [(AccountId(99), new.clone()), (ACCOUNT, new)];
         store.add_logins(&batch, now).await.expect("stored");
-        store.logins(ACCOUNT).await.expect("reads")
+        store.login_history(ACCOUNT).await.expect("reads").logins
     };
     let now = Timestamp::from_secs(1000);
     let program = RecentLogin { credential: Credential::AppPassword([1; 16]), ..login(1, 2) };
     add(vec![login(1, 5), login(2, 1), program.clone()], now).await;
     assert_eq!(add(vec![login(1, 3), login(2, 7)], now).await, [login(2, 7), login(1, 5), program]);
-    assert_eq!(store.logins(AccountId(99)).await.expect("reads"), [], "there is no such account");
+    assert_eq!(
+        store.login_history(AccountId(99)).await.expect("reads").logins,
+        [],
+        "there is no such account"
+    );
     let many = add((10..100).map(|host| login(host, host.into())).collect(), now).await;
     assert_eq!((many.len(), &many[0]), (RECENT_LOGINS, &login(99, 99)));
     assert_eq!(add(Vec::new(), Timestamp::from_secs(98).plus(RECENT_LOGIN_RETENTION)).await, [login(99, 99)]);
     store.delete_account(ACCOUNT).await.expect("deleted");
     store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(store.logins(ACCOUNT).await.expect("reads"), []);
+    assert_eq!(store.login_history(ACCOUNT).await.expect("reads").logins, []);
 }
 
 #[tokio::test]
@@ -67,4 +72,14 @@ async fn push_index_follows_subscriptions_and_account() {
     assert!(matches!(set(1).await, Err(Error::NotFound(_))));
     store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!(db.begin().get(&keys::push_subscriptions(ACCOUNT)).await.expect("reads"), None);
+}
+
+#[tokio::test]
+async fn password_hint_stays_until_it_is_replaced() {
+    let Fixture { store, _folder, .. } = Fixture::new().await;
+    for (password_hint, expected) in [(None, None), (Some(7), Some(7)), (None, Some(7)), (Some(0), Some(0))] {
+        let new = LoginHistory { logins: vec![login(1, 5)], password_hint };
+        store.add_logins(&[(ACCOUNT, new)], Timestamp::from_secs(1000)).await.expect("stored");
+        assert_eq!(store.login_history(ACCOUNT).await.expect("reads").password_hint, expected);
+    }
 }

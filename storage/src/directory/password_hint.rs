@@ -1,0 +1,19 @@
+//! Password hints: a few bits of a password's keyed hash. They decide which password checks run first while a node
+//! is under attack (`docs/decisions/0023`).
+
+use super::Directory;
+use crate::types::Secret;
+
+/// Number of different hints. One of this many wrong passwords matches a hint. With more hints, an attacker that
+/// has stolen both the data and the cluster key could skip more hashes.
+const HINTS: u8 = 16;
+
+impl Directory {
+    /// Returns the hint of a password for the account that `owner` identifies. Returns 0 without a cluster key.
+    pub fn password_hint(&self, owner: &str, password: &Secret<String>) -> u8 {
+        let Some(key) = self.shared.cluster_key.get() else { return 0 };
+        let key = blake3::derive_key("Sterna: password hints", key.expose());
+        let key = blake3::keyed_hash(&key, owner.as_bytes());
+        blake3::keyed_hash(key.as_bytes(), password.expose().as_bytes()).as_bytes()[0] % HINTS
+    }
+}
