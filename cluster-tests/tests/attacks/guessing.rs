@@ -110,6 +110,11 @@ fn password_guessing_does_not_block_other_logins() {
             for (home, account) in ACCOUNTS.into_iter().enumerate() {
                 at_home.push(log_in(&fixture, account, home));
             }
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "paces the logins, which would occupy a processor"
+            )]
+            std::thread::sleep(Duration::from_millis(50));
             let number = elsewhere.len();
             elsewhere.push(log_in(&fixture, ACCOUNTS[number % ACCOUNTS.len()], ACCOUNTS.len() + number));
         }

@@ -1,11 +1,12 @@
 //! TLS configuration for connections to other servers.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls_native_certs::CertificateResult;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
@@ -44,9 +45,10 @@ pub fn verified(authority: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError>
 /// Returns the same configuration as `verified`, together with a verifier for the certificates of other
 /// connections.
 pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
+    // Several parts of a node need these certificates, and loading them reads hundreds of files.
+    static SYSTEM: LazyLock<CertificateResult> = LazyLock::new(rustls_native_certs::load_native_certs);
     let mut roots = RootCertStore::empty();
-    let system = rustls_native_certs::load_native_certs();
-    roots.add_parsable_certificates(system.certs);
+    roots.add_parsable_certificates(SYSTEM.certs.iter().cloned());
     if let Some(path) = authority {
         let problem = |problem: String| TlsError::Pem { path: path.into(), problem };
         let pem = std::fs::read(path).map_err(|error| TlsError::File { path: path.into(), error })?;
@@ -61,7 +63,7 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     }
     if roots.is_empty() {
         // Only warn, because the server can still receive mail and deliver mail on other routes.
-        tracing::warn!(errors = ?system.errors, "no CA certificates found, mail to relay hosts waits: install the package ca-certificates");
+        tracing::warn!(errors = ?SYSTEM.errors, "no CA certificates found, mail to relay hosts waits: install the package ca-certificates");
     }
     Ok(VerifiedTls::trusting(roots)?)
 }
