@@ -1,5 +1,7 @@
 //! Tag lists such as `v=DKIM1; p=…` (RFC 6376 §3.2), used by DKIM, ARC and DMARC.
 
+use std::borrow::Cow;
+
 use crate::limits;
 
 /// Tags with their values, in order.
@@ -10,8 +12,9 @@ impl TagList {
     /// Parses a list, and skips elements without `=`. Returns `None` if a tag is repeated, which makes a list
     /// invalid, or if there are more than [`limits::TAGS`] tags.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
-        let text = String::from_utf8_lossy(text);
-        let mut tags: Vec<(String, String)> = Vec::new();
+        // `from_utf8` is several times faster for valid text.
+        let text = str::from_utf8(text).map_or_else(|_| String::from_utf8_lossy(text), Cow::Borrowed);
+        let mut tags: Vec<(String, String)> = Vec::with_capacity(16);
         for (name, value) in text.split(';').filter_map(|tag| tag.split_once('=')) {
             let name = name.trim();
             if tags.len() == limits::TAGS || tags.iter().any(|(known, _)| known == name) {
@@ -30,7 +33,10 @@ impl TagList {
     /// Returns the value with all white space removed. White space may occur anywhere in lists of names and
     /// in Base64.
     pub(super) fn compact(&self, name: &str) -> Option<String> {
-        self.get(name).map(|value| value.split_ascii_whitespace().collect())
+        let value = self.get(name)?;
+        let mut compact = String::with_capacity(value.len());
+        compact.extend(value.split_ascii_whitespace());
+        Some(compact)
     }
 
     /// Returns the first tag with its value.
