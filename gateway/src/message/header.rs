@@ -1,8 +1,8 @@
 //! Finds the length of a header section, iterates over its fields, and selects subsets of them
 //! (RFC 5322 §2.2, RFC 9051 §6.4.5.1).
 //!
-//! Only an empty line ends a header section (RFC 7103 §7.2, first behaviour): lines that are not fields are
-//! skipped, not removed. Lines end in LF, with or without CR. Nothing is decoded here.
+//! Only an empty line ends a header section (RFC 7103 §7.2). If a line is not a field, the parser skips it
+//! and continues with the next line. Lines end in LF, with or without CR. Nothing is decoded here.
 
 use std::borrow::Cow;
 

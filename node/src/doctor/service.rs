@@ -1,4 +1,4 @@
-//! Runs all checks on one node at a time, and stores the result.
+//! Runs all checks and stores the result. A lease ensures that only one node runs them at a time.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -127,8 +127,8 @@ impl Doctor {
     ) -> Result<()> {
         let (checker, started_in_store) = (self.checker()?, self.store.now().await?);
         let accepted = self.store.acceptances().await?;
-        // The checks of domains can add findings about hosts, so the findings about hosts and the server are
-        // stored last.
+        // The checks of domains can add findings about hosts. So the hosts' findings are stored last,
+        // together with the server's findings.
         let mut shared: BTreeMap<String, Vec<Finding>> = BTreeMap::new();
         add_by_subject(&mut shared, installation.check_server(&checker).await?);
         let names = installation.domain_names().await?;

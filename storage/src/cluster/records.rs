@@ -137,7 +137,7 @@ pub(super) fn tokens() -> KeyRange {
     KeyRange::prefix(&below(TOKEN).finish())
 }
 
-/// Decodes a node from a pair of the range [`nodes`].
+/// Decodes a node from a key-value pair in the range [`nodes`].
 pub(super) fn node(key: &[u8], value: &[u8]) -> Result<Node> {
     let mut reader = KeyReader::new(key, subspace::CLUSTER)?;
     reader.u8()?;

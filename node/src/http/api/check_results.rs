@@ -58,14 +58,15 @@ pub(in crate::http) async fn run(admin: Context) -> ApiResult<Lines<LastRunView>
     }))
 }
 
-/// Lists the stored findings by subject. With `attention` a page may be empty although others follow.
+/// Lists the stored findings by subject. If the filter `attention` is set, a page may be empty although more
+/// pages follow.
 pub(in crate::http) async fn findings(
     admin: Context,
     query: ApiQuery<FindingsQuery>,
 ) -> ApiResult<Json<Page<SubjectView>>> {
     let FindingsQuery { after, limit, attention } = query.0;
     if after.as_ref().is_some_and(|after| after.len() > DOCTOR_TEXT_OCTETS) {
-        return Err(ApiError::invalid("after is not the `next` of a page").in_field("after"));
+        return Err(ApiError::invalid("`after` must be the `next` value of a page").in_field("after"));
     }
     let limit = limit.unwrap_or(DOCTOR_PAGE_SUBJECTS).clamp(1, DOCTOR_PAGE_SUBJECTS);
     let stored = admin.doctor.store().subjects(after.as_deref(), limit).await?;
@@ -97,7 +98,8 @@ pub(in crate::http) async fn accepted(
     Ok(Json(Page { items: all.into_iter().take(limit).map(view).collect(), next }))
 }
 
-/// Accepts a finding. The finding need not be stored, because the command line also runs checks itself.
+/// Accepts a finding. The finding may be missing from the store, because the command line also runs checks
+/// itself.
 pub(in crate::http) async fn accept(
     admin: Context,
     given: ApiJson<AcceptanceView>,
