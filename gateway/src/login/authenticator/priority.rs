@@ -74,7 +74,7 @@ mod tests {
             let bodies =
                 BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
             let store = MailStore::new(db.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
-            let directory = Directory::open(db).await.expect("opens").with_cluster_key(Secret::new([7; 32]));
+            let directory = Directory::open(db).await.expect("opens").with_cluster_key(Secret::new([8; 32]));
             directory
                 .create_domain(NewDomain::named("a.example".parse().expect("name")))
                 .await
