@@ -41,7 +41,7 @@ async fn members_of_large_list_share_one_body() {
         assert_eq!(envelope.sender.as_ref().map(ToString::to_string).as_deref(), Some("dev-owner@us.test"));
         for (position, recipient) in envelope.recipients.iter().enumerate() {
             recipients.insert(recipient.address.to_string());
-            paths.insert(envelope.list_copy(position).expect("has one").return_path.to_string());
+            paths.insert(envelope.list_copy(position).expect("a list copy").return_path.to_string());
         }
     }
     assert_eq!((recipients.len(), paths.len()), (MEMBERS, MEMBERS), "each member once");

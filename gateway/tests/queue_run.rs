@@ -125,7 +125,7 @@ impl TestQueue {
         }
     }
 
-    /// Accepts a message from Ann.
+    /// Submits a message from Ann to the remote address `to`.
     pub(crate) async fn send(&self, to: &str, text: &str) {
         let now = Timestamp::now();
         let envelope =
@@ -190,7 +190,8 @@ impl TestQueue {
         self.queue.list(None, 10).await.expect("read").len()
     }
 
-    /// Returns the first recipient of the first entry that waits.
+    /// Returns the first recipient of the first queue entry; `None` if the queue is empty or the entry is
+    /// claimed.
     async fn first_recipient(&self) -> Option<Recipient> {
         let listed = self.queue.list(None, 1).await.expect("read");
         let waiting = listed.into_iter().find(|entry| !entry.claimed)?;
@@ -211,7 +212,7 @@ pub(crate) async fn until(mut holds: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, waiting).await.expect("in time");
+    tokio::time::timeout(TIMEOUT, waiting).await.expect("the condition holds before the timeout");
 }
 
 /// Postfix's smtp-sink: accepts all mail and writes it to files.
@@ -413,7 +414,7 @@ async fn requested_retry_reaches_host_that_has_just_returned() {
         panic!("smtp-sink (Debian: postfix) is needed by this test");
     };
     until(async || tokio::net::TcpStream::connect(format!("127.0.2.3:{port}")).await.is_ok()).await;
-    let [waiting] = &house.queue.list(None, 2).await.expect("read")[..] else { panic!("not one entry") };
+    let [waiting] = &house.queue.list(None, 2).await.expect("read")[..] else { panic!("expected 1 entry") };
     house.queue.retry_now(waiting.entry.id, house.queue.now()).await.expect("waiting");
     until(async || house.queued().await == 0).await;
     assert!(house.drain.shut_down(TIMEOUT).await);
@@ -653,7 +654,7 @@ async fn sender_receives_report_for_unreadable_message() {
 }
 
 /// The entry must not be put on hold. During an upgrade the nodes run two different releases, so a newer node
-/// may be able to read it.
+/// may be able to read the entry.
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
     let house = TestQueue::new(1, &[]).await;

@@ -160,7 +160,7 @@ impl TestMailbox {
             let (uid, record) = record.expect("reads");
             let reader = self.store.read(&record).await.expect("reads");
             let stored = self.store.summary(account, mailbox, uid).await.expect("reads").expect("stored");
-            let summary = Summary::decode(&stored).expect("own form");
+            let summary = Summary::decode(&stored).expect("a valid summary");
             let message = MessageText {
                 reader: &reader,
                 summary: &summary,

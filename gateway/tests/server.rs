@@ -314,7 +314,7 @@ impl Client {
         loop {
             let mut line = String::new();
             let read = tokio::time::timeout(TIMEOUT, self.stream.read_line(&mut line)).await;
-            if read.expect("in time").expect("readable") == 0 {
+            if read.expect("a reply before the timeout").expect("readable") == 0 {
                 return String::new();
             }
             if line.as_bytes().get(3) != Some(&b'-') {

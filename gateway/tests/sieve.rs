@@ -37,7 +37,7 @@ async fn count(house: &TestServer, account: &str, folder: &str) -> u64 {
 async fn queued(house: &TestServer) -> Vec<(String, Option<String>, Option<String>)> {
     let entries = house.queue.list(None, 10).await.expect("readable");
     let shown = entries.iter().flat_map(|entry| {
-        let envelope = Envelope::decode(&entry.entry.payload).expect("own record");
+        let envelope = Envelope::decode(&entry.entry.payload).expect("a valid envelope");
         let text =
             |path: &Option<sterna_gateway::smtp::codec::SmtpAddress>| path.as_ref().map(ToString::to_string);
         let (path, sender) = (text(&envelope.return_path), text(&envelope.sender));
@@ -78,7 +78,7 @@ async fn rejection_reaches_sender_before_acceptance() {
     let (inbox, junk) =
         (count(&house, "bob@a.example", "INBOX").await, count(&house, "bob@a.example", "Junk").await);
     assert_eq!((inbox, junk, house.inbox("ann@a.example").await.len()), (0, 1, 1));
-    assert_eq!(queued(&house).await, [], "the sender may be forged: no report");
+    assert_eq!(queued(&house).await, [], "no DSN is queued, because the sender may be forged");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -163,7 +163,7 @@ async fn owner_hears_of_almost_full_mailbox_once() {
     let server = TestServer::new().await;
     let ann = server.account("ann@a.example").await;
     for (used, expected) in [(79, 0), (80, 1), (85, 1), (95, 2), (96, 2), (81, 2)] {
-        server.filter.warn_of_quota(&ann, used * 1_000_000, 100_000_000).await.expect("told");
+        server.filter.warn_of_quota(&ann, used * 1_000_000, 100_000_000).await.expect("warned");
         assert_eq!(server.inbox("ann@a.example").await.len(), expected, "{used}");
     }
     let first = &server.inbox("ann@a.example").await[0];
@@ -199,8 +199,8 @@ async fn scripts_of_domain_run_around_those_of_accounts() {
         (count(&house, "bob@a.example", "Junk").await, count(&house, "ann@a.example", "After").await),
         (1, 1)
     );
-    assert_eq!(count(&house, "bob@a.example", "After").await, 1, "his own script has kept it");
-    assert_eq!(house.inbox("bob@a.example").await.len(), 0, "nobody gets a notice of the domain's script");
+    assert_eq!(count(&house, "bob@a.example", "After").await, 1, "Bob's script kept the message");
+    assert_eq!(house.inbox("bob@a.example").await.len(), 0, "no notice is sent if a domain script fails");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -20,7 +20,7 @@ async fn single_recipient_mail_is_stored_before_reply() {
     assert_eq!(id.len(), 16);
 
     let inbox = house.inbox("bob@a.example").await;
-    let [message] = inbox.as_slice() else { panic!("one message, not {}", inbox.len()) };
+    let [message] = inbox.as_slice() else { panic!("expected 1 message, got {}", inbox.len()) };
     let head = "Return-Path: <s@far.example>\r\nDelivered-To: BOB@a.example\r\n\
                 Received: from client.example ([127.0.0.1])\r\n\tby mail.a.example with ESMTP id ";
     assert!(message.starts_with(&format!("{head}{id}\r\n\tfor <BOB@a.example>;")), "{message}");
@@ -229,7 +229,7 @@ async fn submitted_mail_is_completed_signed_and_queued() {
     assert_eq!(message.matches('\n').count(), message.matches("\r\n").count());
 
     let listed = house.queue.list(None, 10).await.expect("readable");
-    let [entry] = listed.as_slice() else { panic!("one entry, not {}", listed.len()) };
+    let [entry] = listed.as_slice() else { panic!("expected 1 entry, got {}", listed.len()) };
     assert!(!entry.claimed, "the worker can claim the entry");
     let envelope = Envelope::decode(&entry.entry.payload).expect("an envelope");
     let states: Vec<(String, bool)> = envelope
@@ -375,7 +375,7 @@ async fn failed_handshake_withdraws_starttls_offer() {
             }
         }
     };
-    let mut client = tokio::time::timeout(crate::server::TIMEOUT, refused).await.expect("in time");
+    let mut client = tokio::time::timeout(crate::server::TIMEOUT, refused).await.expect("no timeout");
     client.ask("STARTTLS", "502").await;
     let reply = client.mail("s@far.example", &["ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");

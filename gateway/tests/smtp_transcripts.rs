@@ -212,7 +212,7 @@ fn play(path: &Path, piece: usize) {
         "{}: unexpected output or input at the end",
         path.display()
     );
-    assert!(message.is_none_or(|mut message| message.next().is_none()), "{}: message", path.display());
+    assert!(message.is_none_or(|mut message| message.next().is_none()), "{}: extra lines", path.display());
 }
 
 fn check(player: &mut Player, message: &mut Option<std::vec::IntoIter<String>>, line: &str, at: &str) {
@@ -245,7 +245,7 @@ fn check(player: &mut Player, message: &mut Option<std::vec::IntoIter<String>>, 
 
 fn server_line(player: &mut Player, at: &str) -> String {
     let end = player.output.windows(2).position(|pair| pair == b"\r\n");
-    let end = end.unwrap_or_else(|| panic!("{at}: the server says nothing more"));
+    let end = end.unwrap_or_else(|| panic!("{at}: expected another line from the server"));
     let line: Vec<u8> = player.output.drain(..end + 2).collect();
     String::from_utf8_lossy(&line[..end]).into_owned()
 }

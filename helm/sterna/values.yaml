@@ -1,8 +1,8 @@
 # All values with their defaults. Required: hostName and, for more than one node, a bucket. helm/values has complete
 # sets for several platforms, docs/kubernetes.md explains how to use them.
 
-# Public name of the mail server: for greetings, the certificate and MX records. Its addresses need PTR records that
-# lead back to it.
+# Public name of the mail server: for greetings, the certificate and MX records. Its IP addresses need PTR
+# records that resolve to this name.
 hostName: ""
 # Names in MX records. Mail programs use the first one. Default: hostName.
 publicNames: []
@@ -32,7 +32,7 @@ nodes:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 2Gi}
 
-# Further pods, without volumes, that only serve clients. They can come and go with the load.
+# Additional pods, without volumes, that only serve clients. They can be scaled with the load.
 frontends:
   count: 0
   # Scales the frontends by their CPU use, instead of `count`. Needs the metrics server.
@@ -52,7 +52,7 @@ bodies:
   prefix: ""
   # S3: region for request signatures. Garage expects its configured region, MinIO us-east-1.
   region: ""
-  # URL of the service. Default: that of the cloud provider.
+  # URL of the service. Default: the cloud provider's endpoint.
   endpoint: ""
   # Allows an http:// endpoint. Bodies are always encrypted; object names, sizes and times are visible.
   plainHttp: false
@@ -62,8 +62,8 @@ bodies:
     # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.
     # Default: the identity that the cloud provider gives to the service account.
     existingSecret: ""
-    # Key of that Secret that contains a credentials file: lines of name=value, on Google Cloud the JSON of a service
-    # account. It is read again every minute, so credentials can be replaced without a restart.
+    # Key in existingSecret that holds a credentials file: name=value lines or, on Google Cloud, the JSON of a
+    # service account. The file is reread every minute, so credentials can be replaced without a restart.
     file: ""
 
 # Certificate for hostName and publicNames. Default: a self-signed certificate, about which mail programs warn.
@@ -76,7 +76,7 @@ tls:
     kind: ClusterIssuer
   acme:
     # The server gets the certificate from Let's Encrypt itself, and accepts its terms of service. hostName and
-    # publicNames must lead to mail.ports.https, which must be 443. `config.acme` has all other settings.
+    # publicNames must be reachable on mail.ports.https, which must be 443. `config.acme` has the rest.
     enabled: false
     # Email address at which the certificate authority may contact you.
     contact: ""
@@ -102,7 +102,7 @@ mail:
     http: null
   # Fixed node ports, with the same keys as `ports`, such as {smtp: 30025}. Default: chosen by Kubernetes.
   nodePorts: {}
-  # How the server learns the addresses of clients, by which it limits connections and failed logins:
+  # How the server learns client IP addresses, which it uses to limit connections and failed logins:
   # - Local: from the connection (externalTrafficPolicy: Local).
   # - Proxy: from the PROXY protocol, which the balancer must send. Annotations of the balancer are in helm/values.
   # - Hidden: not at all. All clients seem to come from the cluster's own network, so the server limits neither
@@ -125,7 +125,7 @@ outbound:
     # Secret with the key `password`.
     existingSecret: ""
   # Public addresses from which the cluster connects to other mail servers, for SPF records, such as [192.0.2.7,
-  # "2001:db8::/64"]. Default: those in the MX records.
+  # "2001:db8::/64"]. Default: the addresses of the MX hosts.
   addresses: []
 
 # Secret with the key `secret`: the shared secret by which nodes create the cluster and join it. Default: generated.
@@ -135,7 +135,7 @@ join:
 
 # Two regions, each with an installation of this chart in a Kubernetes cluster of its own (docs/kubernetes.md).
 region:
-  # Name of this region, such as south. Empty: there is only one.
+  # Name of this region, such as south. Leave it empty if there is only one region.
   name: ""
   # Domain below which each pod has a DNS name. All regions must reach the pod's port 8426 by that name. For an
   # installation called sterna, the names are sterna-0.DOMAIN, sterna-1.DOMAIN and so on.
@@ -150,7 +150,7 @@ region:
   networks: []
   service:
     # LoadBalancer: creates a Service for each pod, for which external-dns publishes the DNS name. Empty: you make the
-    # names lead to the pods by other means, such as a network that joins both Kubernetes clusters.
+    # names resolve to the pods by other means, such as a network that joins both Kubernetes clusters.
     type: ""
     annotations: {}
 
@@ -171,11 +171,11 @@ test:
   # Secret with `address` and `password` of an account.
   existingSecret: ""
 
-# After the loss of most volumes: name of a pod whose volume is left, such as sterna-0. Only this pod then runs, and
-# becomes the whole cluster. Data that only the other pods had is lost. Remove the value afterwards: the other pods then
-# join again.
-# After the loss of all volumes: name of a Secret with a copy of cluster.key. The first pod then runs alone,
-# restores the last backup of config.backup, and serves. Remove the value afterwards.
+# acceptLossOn, after the loss of most volumes: name of a pod with a surviving volume, such as sterna-0. Only
+# this pod then runs, and becomes the whole cluster. Data that only the other pods had is lost. Remove the
+# value afterwards, so that the other pods join again.
+# restoreBackup, after the loss of all volumes: name of a Secret with a copy of cluster.key. The first pod
+# then runs alone, restores the latest backup from config.backup, and serves. Remove the value afterwards.
 recovery:
   acceptLossOn: ""
   restoreBackup: ""

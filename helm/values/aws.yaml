@@ -18,7 +18,7 @@ mail:
     service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: instance
     # Elastic IP addresses, one for each subnet, keep the DNS records valid:
     # service.beta.kubernetes.io/aws-load-balancer-eip-allocations: eipalloc-1111,eipalloc-2222,eipalloc-3333
-# AWS closes outgoing port 25 until you ask. Until then use a relay host, such as Amazon SES.
+# AWS blocks outgoing port 25 until you ask it to lift the block. Meanwhile use a relay, such as Amazon SES.
 outbound:
   relay:
     host: email-smtp.eu-central-1.amazonaws.com

@@ -1,5 +1,5 @@
-# Three nodes behind HAProxy on machines of its own, which passes the clients' addresses on by the PROXY protocol. For
-# each port, haproxy.cfg needs such a section, with the node port from below:
+# Three nodes behind HAProxy. HAProxy runs on separate machines and passes on client addresses with the PROXY
+# protocol. For each port, haproxy.cfg needs a section like this, with the node port from mail.nodePorts:
 #
 #   listen smtp
 #     mode tcp

@@ -1,5 +1,5 @@
-# The backup region of two. It holds mail while the primary region (region-south.yaml) is unavailable, and can take over
-# permanently.
+# The backup region of a two-region setup. It holds mail while the primary region (region-south.yaml) is
+# unavailable, and can take over permanently.
 hostName: mail.north.example.org
 nodes: {count: 1}
 # The same bucket as in the primary region.

@@ -1,4 +1,5 @@
-# The primary region of two; region-north.yaml is the backup region. external-dns publishes the DNS names of the pods.
+# The primary region of a two-region setup; region-north.yaml is the backup region. external-dns publishes the
+# DNS names of the pods.
 hostName: mail.south.example.org
 bodies:
   bucket: example-mail-south

@@ -1,9 +1,9 @@
 # Webmail (Roundcube), calendars and contacts (Radicale), in addition to the values of your installation. Copy this file,
-# replace example.org, and give it after your own:
+# replace example.org, and pass it after your own values file:
 #
 #   helm upgrade sterna helm/sterna --values mine.yaml --values webmail.yaml
 #
-# Both programs log in at the server by its public name, so pods must reach hostName at ports 993, 465 and 4190.
+# Both programs log in at the server's public name, so pods must reach hostName on ports 993, 465 and 4190.
 # docs/webmail.md explains the rest.
 mail:
   ports: {sieve: 4190}

@@ -63,8 +63,8 @@ mod tests {
         let path = folder.path().join("cluster.key");
         let key = load_or_create(&path).expect("made");
         assert_eq!(load_or_create(&path).expect("read").expose(), key.expose());
-        save(&path, &key).expect("the same");
-        assert!(save(&path, &Secret::new([1; 32])).is_err(), "another");
+        save(&path, &key).expect("saving the same key succeeds");
+        assert!(save(&path, &Secret::new([1; 32])).is_err(), "a different key is refused");
         fs::write(&path, "AAAA").expect("written");
         assert!(load_or_create(&path).is_err());
         assert_eq!(fs::read_to_string(&path).expect("there"), "AAAA");

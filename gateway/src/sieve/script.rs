@@ -1,4 +1,4 @@
-//! A checked script.
+//! A Sieve script that has been parsed and validated.
 
 use super::compiler::{self, Author};
 use super::error::ScriptError;
@@ -23,9 +23,9 @@ impl Script {
         compiler::compile(text, Author::Owner).map(|commands| Self { commands })
     }
 
-    /// Parses and checks a script that an administrator of a domain writes for the mail of its accounts. Such
-    /// a script cannot send a message or its text elsewhere, because domain administrators must not read the
-    /// mail of others.
+    /// Parses and checks a script that a domain administrator wrote for the domain's accounts. Such a script
+    /// cannot send a message or its text elsewhere, because domain administrators must not read other users'
+    /// mail.
     pub fn parse_for_domain(text: &str) -> Result<Self, ScriptError> {
         Self::parse(text)?;
         compiler::compile(text, Author::DomainAdmin).map(|commands| Self { commands })

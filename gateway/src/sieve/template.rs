@@ -129,7 +129,7 @@ fn encoded(text: &str) -> Option<Result<Vec<u8>, String>> {
         match (digits, char::from_u32(value)) {
             (2, _) => octets.push(value as u8),
             (_, Some(character)) => octets.extend_from_slice(character.to_string().as_bytes()),
-            (_, None) => return Some(Err(format!("{number} is no Unicode character"))),
+            (_, None) => return Some(Err(format!("{number} is not a Unicode character"))),
         }
     }
     (!octets.is_empty()).then_some(Ok(octets))

@@ -76,7 +76,7 @@ fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
     }
 }
 
-/// Returns the reservation for the next message. The memory share per client does not apply to LMTP, because
+/// Returns the reservation for the next message. The per-client memory limit does not apply to LMTP, because
 /// one LMTP client relays the mail of many senders.
 fn message_memory(service: &ServerContext, client: IpAddr) -> Reservation {
     match service.config.role {
@@ -146,8 +146,8 @@ impl<P: Policy> ServerConnection<P> {
                     metrics::message_accepted(self.service.config.role);
                 }
                 self.session.message_answered(&replies);
-                // Send the reply before processing more input, because a client that does not get the reply
-                // sends the message again.
+                // Flush the reply before processing more input, because a client that misses the reply sends
+                // the message again.
                 return self.flush().await;
             }
         }
@@ -183,8 +183,7 @@ impl<P: Policy> ServerConnection<P> {
         }
         if let Err(error) = self.connection.start_tls(tls, &mut self.input).await {
             tracing::debug!(peer = %self.peer.address, %error, "TLS handshake failed");
-            // A timeout is not recorded as a failed handshake, because the network may be at fault and not
-            // TLS.
+            // A timeout is not recorded as a failed handshake, because it may be a network problem.
             if error.kind() != std::io::ErrorKind::TimedOut {
                 self.service.failed_handshakes.record_failure(self.peer.address.ip());
             }

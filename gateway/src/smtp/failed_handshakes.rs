@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::limits::{HOSTS_TRACKED, STARTTLS_FAILURE_TTL};
 use crate::net::ip_network::Network;
 
-/// Addresses of these clients. Cheap to clone; clones share them.
+/// IP addresses of clients with a recent failed TLS handshake. Cheap to clone; clones share the list.
 #[derive(Debug, Clone)]
 pub struct FailedHandshakes {
     clients: moka::sync::Cache<IpAddr, ()>,

@@ -56,10 +56,11 @@ pub trait Policy: Send {
     /// because an alias can expand to many recipients.
     fn recipient_octets(&self, data: &Self::RecipientData) -> usize;
 
-    /// Accepts or rejects a complete message. A positive reply transfers responsibility (RFC 5321 §6.1):
-    /// before it is returned, the message must be durable (invariant I1, docs/architecture.md). `memory` is
-    /// the reservation for the message and must live as long as the message's octets. Returns one reply, or
-    /// for LMTP one per recipient, in order.
+    /// Accepts or rejects a complete message. Returns one reply, or for LMTP one per recipient, in order.
+    ///
+    /// A positive reply transfers responsibility (RFC 5321 §6.1), so the message must be durable first
+    /// (invariant I1, docs/architecture.md). `memory` is the reservation for the message and must live as
+    /// long as the message's octets.
     fn accept_message(
         &mut self,
         peer: &Peer,

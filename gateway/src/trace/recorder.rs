@@ -13,7 +13,7 @@ use super::refusal_limit::RefusalLimit;
 use crate::limits;
 use crate::log_rate_limit::LogRateLimit;
 
-/// Records steps of messages. Clones share the memory. The `Default` value records nothing.
+/// Records steps of messages. Clones share the buffer. The `Default` value records nothing.
 #[derive(Clone, Default)]
 pub struct Trace {
     pub(super) inner: Option<Arc<Inner>>,

@@ -108,6 +108,6 @@ mod tests {
         commits.acquire().await.expect("open").forget();
         stop.cancel();
         let ended = tokio::time::timeout(2 * limits::TRACE_SHUTDOWN_TIMEOUT, running).await;
-        ended.expect("in time").expect("no panic");
+        ended.expect("the writer stops before the timeout").expect("no panic");
     }
 }

@@ -37,7 +37,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot write to the metadata"
+          summary: "{{ $labels.instance }} cannot write to the metadata store"
       - alert: SternaCommitsSlow
         expr: histogram_quantile(0.9, sum by (job, instance, le) (rate(sterna_commit_duration_seconds_bucket{result="ok"}[10m]))) > 0.5
         for: 15m
@@ -72,13 +72,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Message bodies cannot be read from the bucket, or not written to it
+          summary: Message bodies cannot be read from or written to the bucket
       - alert: SternaQueueOld
         expr: max by (job) (sterna_queue_oldest_age_seconds) > 6 * 3600
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "A message waits in the queue for {{ $value | humanizeDuration }}"
+          summary: "A message has been waiting in the queue for {{ $value | humanizeDuration }}"
       - alert: SternaQueueGrows
         expr: max by (job) (delta(sterna_queue_messages[1h])) > 1000
         for: 30m
@@ -94,7 +94,7 @@ groups:
         expr: sterna_held_refused_messages > 0
         labels: {severity: warning}
         annotations:
-          summary: "The primary region does not take {{ $value }} messages from {{ $labels.instance }}"
+          summary: "The primary region refuses {{ $value }} messages from {{ $labels.instance }}"
       - alert: SternaStandbyBehind
         expr: sterna_standby_copy_age_seconds > 300
         labels: {severity: warning}
@@ -117,7 +117,7 @@ groups:
         expr: max by (job) (sterna_doctor_alerts) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The daily checks have {{ $value }} findings that last: see `sterna doctor --last`"
+          summary: "The daily checks have {{ $value }} persistent findings: see `sterna doctor --last`"
       - alert: SternaAccountSendsSpam
         expr: sum by (job) (increase(sterna_spam_suspensions_total[2h])) > 0
         labels: {severity: critical}
@@ -149,7 +149,7 @@ groups:
         for: 30m
         labels: {severity: info}
         annotations:
-          summary: "{{ $value | humanize }} logins are refused in each second"
+          summary: "{{ $value | humanize }} logins are refused per second"
       - alert: SternaCertificateExpires
         # A certificate is renewed when a third of its lifetime is left. The alert fires when half of that time is left,
         # but at most 14 days before the expiry.

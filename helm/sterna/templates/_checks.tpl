@@ -1,4 +1,4 @@
-{{/* Fails with a sentence for each contradiction that the schema cannot express. */}}
+{{/* Fails with one message for each conflict between values that the schema cannot express. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := concat (include "sterna.nodeChecks" . | fromJsonArray) (include "sterna.bodiesChecks" . | fromJsonArray) (include "sterna.mailChecks" . | fromJsonArray) (include "sterna.regionChecks" . | fromJsonArray) (include "sterna.configChecks" . | fromJsonArray) -}}
 {{- if $wrong -}}
@@ -33,7 +33,7 @@
 {{- $wrong = append $wrong "tls.acme.enabled is true, and another setting of tls names a certificate: remove one of them." -}}
 {{- end -}}
 {{- if and .Values.tls.acme.enabled (ne (int .Values.mail.ports.https) 443) (not (dig "acme" "challenge" "" .Values.config)) -}}
-{{- $wrong = append $wrong "tls.acme.enabled needs mail.ports.https: 443, where the authority checks the names." -}}
+{{- $wrong = append $wrong "tls.acme.enabled needs mail.ports.https: 443, where the certificate authority validates the names." -}}
 {{- end -}}
 {{- $frontends := .Values.frontends -}}
 {{- if or $frontends.count $frontends.autoscaling.enabled -}}
@@ -48,7 +48,7 @@
 {{- $wrong = append $wrong (printf "frontends.autoscaling.min is %v, which is more than max, %v." $frontends.autoscaling.min $frontends.autoscaling.max) -}}
 {{- end -}}
 {{- if and .Values.recovery.restoreBackup .Values.recovery.acceptLossOn -}}
-{{- $wrong = append $wrong "recovery: acceptLossOn needs a volume that is left, restoreBackup an empty one. Set only one of them." -}}
+{{- $wrong = append $wrong "recovery: acceptLossOn needs a surviving volume, and restoreBackup needs an empty volume. Set only one of them." -}}
 {{- end -}}
 {{- if and .Values.recovery.restoreBackup (not (dig "backup" "store" "" .Values.config)) -}}
 {{- $wrong = append $wrong "recovery.restoreBackup needs config.backup, which says where the backups are." -}}
@@ -134,7 +134,7 @@
 {{- $wrong = append $wrong "region.name needs bodies.bucket: both regions read message bodies there." -}}
 {{- end -}}
 {{- if and $region.standby (not $region.primary) -}}
-{{- $wrong = append $wrong "region.standby is for a backup region: set region.primary to the nodes of the primary one." -}}
+{{- $wrong = append $wrong "region.standby is for a backup region: set region.primary to the nodes of the primary region." -}}
 {{- end -}}
 {{- if and $region.standby (gt (int .Values.nodes.count) 1) -}}
 {{- $wrong = append $wrong (printf "region.standby needs nodes.count: 1, but it is %v: each node would copy everything." .Values.nodes.count) -}}

@@ -185,7 +185,7 @@ spec:
     {{- end }}
 {{- end -}}
 
-{{/* How the other nodes reach a pod. A frontend has no name of its own. */}}
+{{/* The address at which other nodes reach a pod. A frontend has no DNS name, so it uses its IP address. */}}
 {{- define "sterna.clusterEnv" -}}
 - name: POD_NAME
   valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -80,7 +80,7 @@ impl<'a> PublishedChallenges<'a> {
     /// Deletes the answers.
     pub(super) async fn withdraw(self) {
         if let Err(error) = self.store.clear_challenges().await {
-            tracing::debug!(%error, "cannot delete the answers to challenges, the next order does it");
+            tracing::debug!(%error, "cannot delete the challenge answers, the next order will delete them");
         }
         for (name, value) in self.records {
             let Some(dns) = &self.dns else { return };

@@ -14,7 +14,7 @@ pub(super) enum OrderError {
     /// The authority could not confirm that a name belongs to this server.
     #[error("{name}: {}", describe(.problem))]
     Validation {
-        /// The name.
+        /// The host name or IP address that failed validation.
         name: String,
         /// The problem that the authority has reported.
         problem: Problem,
@@ -29,7 +29,7 @@ pub(super) enum OrderError {
     #[error("the authority has rejected the order")]
     Rejected,
     /// The authority took too long.
-    #[error("the authority did not finish its checks in time")]
+    #[error("timed out waiting for the authority's checks")]
     Timeout,
     /// The challenge's record was not published.
     #[error(transparent)]
@@ -84,7 +84,7 @@ impl OrderError {
     pub(super) fn advice(&self, challenge: ChallengeKind) -> &'static str {
         let kind = match self {
             Self::NoChallenge(_) => return "choose another acme.challenge",
-            Self::Rejected | Self::Timeout => return "nothing: the server orders it again",
+            Self::Rejected | Self::Timeout => return "no action needed: the server retries the order",
             Self::Dns(_) => {
                 return "check server and key_file in [acme.dns], and that the key may update the zone";
             }
@@ -95,15 +95,15 @@ impl OrderError {
             Self::Validation { .. } | Self::Refused(_) => self.kind().unwrap_or_default(),
         };
         match (kind, challenge) {
-            ("dns", _) => "publish A or AAAA records for this name that lead to this server",
+            ("dns", _) => "publish A or AAAA records for this name that point to this server",
             ("connection", ChallengeKind::Http) => {
-                "open port 80 for everyone, and check that the A and AAAA records lead to this server"
+                "open port 80 for everyone, and check that the A and AAAA records point to this server"
             }
             ("connection" | "tls", _) => {
-                "open port 443 for everyone, and check that the A and AAAA records lead to this server"
+                "open port 443 for everyone, and check that the A and AAAA records point to this server"
             }
             ("unauthorized" | "incorrectResponse", ChallengeKind::Dns) => {
-                "the record is not at all name servers yet: raise acme.dns.wait_seconds"
+                "the record has not reached all name servers yet: raise acme.dns.wait_seconds"
             }
             ("unauthorized" | "incorrectResponse", _) => {
                 "another server answers for this name: check its A and AAAA records"
@@ -111,13 +111,13 @@ impl OrderError {
             ("caa", _) => {
                 "a CAA record of the domain forbids this authority: change the record or acme.directory"
             }
-            ("rateLimited", _) => "nothing: the server asks again when the authority allows it",
+            ("rateLimited", _) => "no action needed: the server retries when the authority allows it",
             ("rejectedIdentifier" | "unsupportedIdentifier", _) => {
                 "the authority issues no certificates for this name: change server.host_name or acme.names"
             }
             ("externalAccountRequired", _) => "set acme.account and acme.account_key_file",
             ("invalidProfile", _) => "correct acme.profile",
-            ("accountDoesNotExist", _) => "nothing: the server creates a new account",
+            ("accountDoesNotExist", _) => "no action needed: the server creates a new account",
             _ => "see the authority's documentation for this error",
         }
     }

@@ -17,11 +17,11 @@ use reqwest::Certificate;
 
 use crate::limits::{ACME_REQUEST_TIMEOUT, ACME_RESPONSE_OCTETS};
 
-/// The pause that the authority asked for in its last refusal (`Retry-After`).
+/// The delay that the authority requested in its last error response (`Retry-After`).
 #[derive(Debug, Clone, Default)]
 pub(super) struct RequestedPause(Arc<Mutex<Option<Duration>>>);
 
-/// Client of an authority.
+/// HTTPS client for the certificate authority's ACME API.
 pub(super) struct AuthorityClient {
     client: reqwest::Client,
     pause: RequestedPause,
@@ -85,7 +85,7 @@ fn other(error: reqwest::Error) -> Error {
     Error::Other(Box::new(error))
 }
 
-/// Returns the pause in the header `Retry-After`: seconds or a date (RFC 9110 §10.2.3).
+/// Returns the delay that the `Retry-After` header gives, as seconds or as a date (RFC 9110 §10.2.3).
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = value.parse() {

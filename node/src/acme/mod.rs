@@ -2,9 +2,9 @@
 //! and keeps them in the shared store. Every node uses the certificates. Every node also answers the
 //! authority's challenges, because a load balancer may send the authority's requests to any node.
 //!
-//! Reading order: [`service`] (what a node does), `stored` (uses the certificates), `renewal` (orders them) with
-//! `schedule` (when), `order` (gets one certificate) with `http_client`, `challenges` (publishes what the
-//! authority checks) and `error`, `responses` (answers of every node).
+//! Reading order: [`service`] (a node's tasks), `stored` (loads the certificates), `renewal` (orders them),
+//! `schedule` (renewal and retry times), `order` (gets one certificate), `http_client`, `challenges`
+//! (publishes challenge answers), `error`, `responses` (serves the answers on every node).
 
 mod challenges;
 mod error;

@@ -20,11 +20,11 @@ use crate::limits::ACME_VALIDATION_TIMEOUT;
 
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(ACME_VALIDATION_TIMEOUT);
 
-/// What an order needs.
+/// Orders certificates from the configured authority.
 pub(super) struct Orders<'a> {
     pub(super) settings: &'a AcmeSection,
     pub(super) store: &'a CertificateStore,
-    /// Set if the authority asks for a pause.
+    /// Set if the authority sends `Retry-After`.
     pub(super) pause: RequestedPause,
 }
 

@@ -49,7 +49,7 @@ impl Renewal {
         };
         stop.run_until_cancelled(work).await;
         if let Err(error) = lease.release().await {
-            tracing::debug!(%error, "cannot release the lease for orders, it expires by itself");
+            tracing::debug!(%error, "cannot release the lease for orders, it will expire");
         }
     }
 

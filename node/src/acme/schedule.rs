@@ -1,4 +1,4 @@
-//! When certificates are renewed, and when failed orders are repeated.
+//! When certificates are renewed, and when failed orders are retried.
 
 use std::time::Duration;
 

@@ -51,14 +51,14 @@ impl Acme {
         Some(Self { stored, renewal })
     }
 
-    /// Starts the background tasks, which run until `stop`.
+    /// Starts the background tasks, which run until `stop` is cancelled.
     pub fn spawn(&self, tasks: &TaskTracker, stop: &CancellationToken) {
         let (following, stopped) = (self.stored.clone().follow(), stop.clone());
         tasks.spawn(async move { stopped.run_until_cancelled(following).await });
         tasks.spawn(self.renewal.clone().run(stop.clone()));
     }
 
-    /// Repeats failed orders now, unless the authority has asked for a pause.
+    /// Retries failed orders now, unless the authority has requested a delay with `Retry-After`.
     pub fn retry(&self) {
         self.renewal.retry.notify_one();
     }

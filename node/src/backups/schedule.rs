@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 use super::service::{BackupService, is_interval_over};
 use crate::limits;
 
-/// Describes the metrics.
+/// Registers the help texts of the backup metrics.
 pub(crate) fn describe_metrics() {
     describe_gauge!(
         "sterna_backup_last_success_timestamp_seconds",

@@ -81,9 +81,10 @@ impl BackupService {
     }
 
     /// Makes a backup. Fails with `Overloaded` if another backup is running. With `is_new_target`, an empty
-    /// target is accepted even though earlier backups were made. If `is_due` is an interval and the last good
-    /// backup is more recent than that, for example because another node has just made one, makes no backup
-    /// and returns `None`.
+    /// target is accepted even though earlier backups were made.
+    ///
+    /// If `is_due` is set and the last successful backup is younger than that interval, returns `None`
+    /// without making a backup. This happens, for example, when another node has just made one.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,
@@ -92,7 +93,7 @@ impl BackupService {
     ) -> Result<Option<BackupSummary>> {
         let Inner { stores, node_id, single_node, running, config, .. } = &*self.0;
         let Ok(_running) = running.try_lock() else {
-            return Err(Error::Overloaded("this node makes a backup already".into()));
+            return Err(Error::Overloaded("a backup is already running on this node".into()));
         };
         let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
         let databases =

@@ -182,7 +182,7 @@ impl Client {
         let request = Request::get(format!("{}/api/v1/proof/{nonce}", self.base)).body(Full::default())?;
         let response = self.ask(request).await?;
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
-            bail!(Temporary(format!("{} accepts no requests now", self.base)));
+            bail!(Temporary(format!("{} is not accepting requests now", self.base)));
         }
         let body = Limited::new(response.into_body(), limits::ADMIN_ANSWER_OCTETS).collect().await;
         let octets = body.map_err(|error| Temporary(format!("{}: {error}", self.base)))?.to_bytes();

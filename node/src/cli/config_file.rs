@@ -80,9 +80,9 @@ mod tests {
         let as_user = std::thread::spawn(move || {
             let mut own = capabilities(None).expect("capabilities");
             own.effective.remove(CapabilitySet::DAC_OVERRIDE | CapabilitySet::DAC_READ_SEARCH);
-            set_capabilities(None, own).expect("fewer than before");
-            options(None).configuration().expect_err("the token is in the configuration");
-            options(Some("token".into())).configuration().expect("not needed");
+            set_capabilities(None, own).expect("capabilities can be dropped");
+            options(None).configuration().expect_err("without a token the file is needed");
+            options(Some("token".into())).configuration().expect("with a token the file is skipped");
         });
         as_user.join().expect("reads");
     }

@@ -40,5 +40,5 @@ pub fn assume_owner(place: &GlobalOptions, command: &mut Command) -> anyhow::Res
         set_thread_res_gid(group, group, group)?;
         set_thread_res_uid(user, user, user)
     };
-    change().with_context(|| format!("continuing as the owner of {}", data.display()))
+    change().with_context(|| format!("switching to the owner of {}", data.display()))
 }

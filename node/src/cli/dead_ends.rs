@@ -63,7 +63,7 @@ impl ApiCommands {
         self.output.table(&found, COLUMNS)?;
         anyhow::ensure!(
             found.is_empty(),
-            "mail to {} addresses is rejected, or not delivered to all",
+            "mail to {} addresses is rejected, or does not reach all targets",
             found.len()
         );
         Ok(())

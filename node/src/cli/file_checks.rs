@@ -17,7 +17,7 @@ const EXPIRY_NOTICE_SECONDS: i64 = 14 * 24 * 60 * 60;
 /// Problems that were found in the files.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct FileFindings {
-    /// Problems with which the server would not start, or would ignore the file.
+    /// Problems that would stop the server from starting, or make it ignore the file.
     pub(super) errors: Vec<String>,
     /// Findings that may be harmless on another machine or for the time being: missing files, and the names
     /// and dates of certificates.

@@ -24,7 +24,7 @@ pub fn parse() -> Cli {
             _ => error.exit(),
         };
         if let Some((_, hint)) = COMMANDS.iter().find(|(name, _)| *name == typed) {
-            let hint = format!("here this is {hint}").into();
+            let hint = format!("Sterna's equivalent is {hint}").into();
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint]));
             error.remove(ContextKind::SuggestedSubcommand);
         }

@@ -1,5 +1,5 @@
-//! The command line. `serve`, `demo`, `check`, `migrate`, `restored` and `cluster init`, `join` and `recover`
-//! run in this process; all other commands are clients of the admin API.
+//! The command line. Most commands are clients of the admin API. Commands that must work without a running
+//! server, such as `check`, `migrate`, `restored` and `cluster init`, do their work in this process.
 //!
 //! Reading order: [`Cli`] (arguments), `api_client`, `output` (tables, JSON, progress), `password` (reads
 //! passwords, which are never passed as arguments), and [`run()`], which dispatches to the commands.

@@ -27,7 +27,7 @@ pub fn print_error(error: &anyhow::Error, json: bool) {
         let document = serde_json::json!({ "error": { "kind": kind, "message": message } });
         let _ = writeln!(io::stdout(), "{document:#}");
     }
-    // An error is ignored, because there is no other place to report it.
+    // A write error is ignored, because there is nowhere else to report it.
     let _ = writeln!(io::stderr(), "sterna: {message}");
 }
 

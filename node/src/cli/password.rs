@@ -59,7 +59,7 @@ pub(super) fn confirm(question: &str) -> anyhow::Result<bool> {
     Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }
 
-/// Obtains the password of a login at another server.
+/// Reads the password for another server from a file or standard input, or prompts for it.
 pub(super) fn of_other_server(file: Option<&Path>, from_stdin: bool) -> anyhow::Result<Secret<String>> {
     if let Some(path) = file {
         let file = File::open(path).with_context(|| format!("opening {}", path.display()))?;

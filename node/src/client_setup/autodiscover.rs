@@ -57,7 +57,7 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     )
 }
 
-/// Returns the answer of version 2: the URL at which `protocol` is served, or an error to send with status
+/// Returns the version 2 response: the URL at which `protocol` is served, or an error to send with status
 /// `400`. `host` is the name by which the client has reached this server.
 pub(super) fn endpoint(protocol: &str, host: &DomainName) -> Result<Value, Value> {
     // The comparison ignores case, because Outlook writes "Autodiscoverv1".

@@ -9,9 +9,9 @@ use sterna_storage::types::DomainName;
 pub struct MailServers {
     /// Host name for IMAP and SMTP. The server's certificate contains this name.
     pub host_name: DomainName,
-    /// Port of IMAP.
+    /// Port for IMAP with implicit TLS.
     pub imaps_port: u16,
-    /// Port of SMTP.
+    /// Port for SMTP submission with implicit TLS.
     pub submissions_port: u16,
     /// Host name of the server for calendars and contacts. That server is reached at port 443, with the same
     /// login as for mail.

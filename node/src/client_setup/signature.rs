@@ -27,8 +27,8 @@ const SCHEMES: [SignatureScheme; 3] = [
     SignatureScheme::RSA_PKCS1_SHA256,
 ];
 
-/// Returns the signed document. Returns `None` if a device would treat it like an unsigned one, because the
-/// certificate is self-signed or not valid now, or its key is not RSA, P-256 or P-384.
+/// Returns the signed document, or `None` if a device would treat it as unsigned. That is the case if the
+/// certificate is self-signed or not valid now, or if its key is not RSA, P-256 or P-384.
 pub(super) fn sign(key: &CertifiedKey, document: &[u8]) -> Option<Vec<u8>> {
     let (_, leaf) = x509_parser::parse_x509_certificate(key.cert.first()?).ok()?;
     if leaf.issuer().as_raw() == leaf.subject().as_raw() || !leaf.validity().is_valid() {

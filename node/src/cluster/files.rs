@@ -99,9 +99,8 @@ impl ClusterFolder {
         self.load_certificate(&self.node())
     }
 
-    /// Loads the certificate to use at `now`. If the latest certificate is not valid yet, returns the
-    /// previous certificate, provided that one is valid. A certificate is not valid yet if the clock was
-    /// ahead at the last renewal.
+    /// Loads the certificate to use at `now`. The latest certificate may not be valid yet if the clock was
+    /// ahead at the last renewal. In that case, returns the previous certificate if it is still valid.
     pub fn credentials_at(&self, now: Timestamp) -> anyhow::Result<Option<NodeCertificate>> {
         let credentials = self.credentials()?;
         if credentials.as_ref().is_none_or(|credentials| credentials.facts.from <= now) {
@@ -198,7 +197,7 @@ impl ClusterFolder {
     pub fn new_cluster(&self) -> anyhow::Result<Option<ClusterId>> {
         let path = self.new_cluster_file();
         let Some(text) = read(&path)? else { return Ok(None) };
-        let id = std::str::from_utf8(&text).context("not a text").and_then(|id| Ok(id.trim().parse()?));
+        let id = std::str::from_utf8(&text).context("not UTF-8").and_then(|id| Ok(id.trim().parse()?));
         id.map(Some).with_context(|| format!("reading {}", path.display()))
     }
 

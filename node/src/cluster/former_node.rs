@@ -26,7 +26,7 @@ impl FormerNode {
         let folder = ClusterFolder::below(data);
         let credentials = folder.credentials()?;
         let credentials =
-            credentials.with_context(|| format!("{} is no data folder of a cluster node", data.display()))?;
+            credentials.with_context(|| format!("{} is not the data folder of a node", data.display()))?;
         let identity = credentials.facts.identity;
         if identity.cluster != cluster.identity().cluster {
             bail!("{} belongs to another cluster", data.display());

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::limits;
 
-/// Frontends that do not answer.
+/// Tracks since when each node has not answered, in order to remove unreachable frontends.
 pub(super) struct SilentFrontends {
     roster: Roster,
     since: BTreeMap<NodeId, Instant>,
@@ -36,7 +36,7 @@ impl SilentFrontends {
         let now = Timestamp::now();
         if left.iter().any(|node| node.certified_until < now) {
             let frontends = self.roster.forget_frontends(now).await?;
-            tracing::debug!(frontends, "frontends forgotten that had left the cluster");
+            tracing::debug!(frontends, "deleted the records of frontends that left the cluster");
         }
         Ok(!present.is_empty())
     }

@@ -64,9 +64,10 @@ impl Generation {
     }
 
     /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
-    /// the groups are opened. If the bucket does not answer, awaits `introduction`, which connects to the
-    /// other nodes, and compares the folders with the generation that those nodes remember. In that case the
-    /// folders are compared with the bucket later.
+    /// the groups are opened.
+    ///
+    /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
+    /// are then compared with the generation that those nodes remember, and with the bucket later.
     pub(super) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
             Ok(Some(witnessed)) => {
@@ -97,8 +98,8 @@ impl Generation {
         Ok(next)
     }
 
-    /// Raises the generation at intervals until `stop`. If the folders could not be compared with the bucket
-    /// at the start, compares them first.
+    /// Raises the generation at intervals until `stop` is cancelled. If the folders could not be compared
+    /// with the bucket at the start, compares them first.
     pub(super) async fn keep_raising(&self, stop: CancellationToken) {
         let raising = async {
             loop {

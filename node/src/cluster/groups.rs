@@ -23,7 +23,7 @@ pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupCo
     GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node)
 }
 
-/// Opens a Raft group and registers it for calls of other nodes.
+/// Opens a Raft group and registers it to receive calls from other nodes.
 pub(super) async fn open_group(
     config: &Config,
     name: &str,

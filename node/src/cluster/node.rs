@@ -39,7 +39,7 @@ pub struct ClusterNode {
     pub(super) identity: Identity,
     address: NodeAddress,
     pub(super) site: Site,
-    /// `cluster.voters`
+    /// The addresses in `cluster.voters`.
     pub(super) voters: Vec<NodeAddress>,
     pub(super) live: CurrentCertificate,
     pub(super) peers: NodeTable,
@@ -276,8 +276,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when the groups have lost their quorum. Without a quorum, nothing can be handed over to other
-    /// nodes.
+    /// Resolves when the Raft group `mail` has lost its quorum. Without a quorum, nothing can be handed over
+    /// to other nodes.
     pub async fn quorum_lost(&self) {
         let mut failures = 0;
         while failures < limits::LOST_QUORUM_CHECKS {
@@ -318,7 +318,7 @@ impl ClusterNode {
             generation.end().await;
         }
         if !self.drain.shut_down(limits::LAST_CALLS_TIMEOUT).await {
-            tracing::debug!("calls of other nodes were dropped");
+            tracing::debug!("shutdown timed out, calls from other nodes were dropped");
         }
     }
 
@@ -441,7 +441,7 @@ impl ClusterNode {
         })
     }
 
-    /// Returns a warning that needs an operator: another node uses this node's identity.
+    /// Returns a warning for the operator if another node uses this node's identity.
     pub fn warning(&self) -> Option<String> {
         self.caller.rival()
     }

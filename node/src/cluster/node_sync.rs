@@ -79,7 +79,7 @@ impl NodeSync {
         }
     }
 
-    /// Applies the stored nodes, and returns the list.
+    /// Updates the node table and the common data format from the stored nodes. Returns the new list.
     fn apply(&self, nodes: &[Node], primary_region: Option<RegionName>) -> NodeList {
         let members = NodeList::of(nodes, primary_region);
         self.formats.set_listed(current(nodes).map(|node| node.data_format));
@@ -104,7 +104,7 @@ impl NodeSync {
 
     /// Stores the data format of this node, and of every other node that has reported a format different from
     /// the stored one. This node also corrects the records of other nodes, because a node that was downgraded
-    /// to the first release does not correct its own record.
+    /// to Sterna's first release does not correct its own record.
     async fn correct_data_formats(&self, nodes: &[Node]) -> Result<(), Error> {
         for node in current(nodes) {
             let reported = match node.id == self.node {

@@ -12,14 +12,14 @@ use tokio::sync::watch;
 
 use super::stated_data::StatedData;
 
-/// The nodes at one moment.
+/// A snapshot of the cluster's nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeList {
     /// Addresses of all nodes, including this one.
     pub addresses: BTreeMap<NodeId, NodeAddress>,
     /// Public key of each node, which never changes. Missing in files of older releases.
     pub keys: BTreeMap<NodeId, Fingerprint>,
-    /// Removed nodes: they are neither called nor answered.
+    /// Removed nodes. This node neither calls them nor accepts their calls.
     pub removed: BTreeSet<NodeId>,
     /// Region of the voters; `None` if the voters have no region.
     pub primary_region: Option<RegionName>,
@@ -28,7 +28,7 @@ pub struct NodeList {
 }
 
 /// Reason to reject a node although the cluster's CA signed its certificate. A signature alone is not enough,
-/// because a node's disk contains what is needed to issue certificates, and may be stolen.
+/// because anyone who steals a node's disk can issue certificates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exclusion {
     /// The node was removed from the cluster.

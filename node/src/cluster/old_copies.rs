@@ -71,7 +71,7 @@ async fn former_place(config: &GroupConfig) -> Place {
     match quorum_loss::inspect(&old).await {
         Ok(old) if old.voters.is_empty() => Place::None,
         Ok(old) if !old.voters.contains(&config.node) => Place::Learner,
-        // An unreadable old copy is not an error, because its data are not needed. The node then rejoins as a
+        // An unreadable old copy is not an error, because its data is not needed. The node then rejoins as a
         // voter.
         Ok(_) | Err(_) => Place::Voter,
     }

@@ -89,7 +89,7 @@ pub struct RpcHandler {
 }
 
 impl RpcHandler {
-    /// Creates the handler of this node.
+    /// Creates a handler that passes Raft calls to `groups` and answers version queries from `progress`.
     pub fn new(groups: Arc<GroupRegistry>, progress: AppliedVersion) -> Self {
         Self { groups, progress, held: Semaphore::new(limits::PROPAGATION_POLLS) }
     }

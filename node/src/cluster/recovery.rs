@@ -1,4 +1,4 @@
-//! Continues a cluster with this node as its only voter, after a majority of voters is lost for good.
+//! Continues a cluster with this node as its only voter, after a majority of voters is permanently lost.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -27,8 +27,7 @@ use crate::config::Config;
 use crate::limits;
 use crate::server::body_storage;
 
-/// Returns the state that this node has of each Raft group. Used for recovery after the other voters are
-/// lost.
+/// Returns this node's state for each Raft group. Used for recovery after the other voters are lost.
 pub async fn recovery_state(
     config: &Config,
 ) -> anyhow::Result<Vec<(GroupConfig, quorum_loss::SurvivorState)>> {

@@ -38,7 +38,7 @@ pub struct Standby {
     opened_in: Duration,
 }
 
-/// A rehearsed promotion.
+/// Result of a rehearsed promotion.
 pub struct Drill {
     /// What the rehearsal has found.
     pub result: Rehearsal,
@@ -60,7 +60,7 @@ pub(crate) fn own_bucket_owner(config: &Config, identity: Identity) -> Option<[u
     config.cluster.region.as_ref().map(|region| copy_owner(identity.cluster.0, &region.to_string()))
 }
 
-/// Returns the folder of the database that records which bodies were copied. `data`: the data folder.
+/// Returns the folder, below the data folder `data`, of the database that records which bodies were copied.
 pub(crate) fn records_folder(data: &Path) -> PathBuf {
     data.join("standby")
 }
@@ -89,7 +89,7 @@ impl Standby {
         Ok(Self { node: identity.node, mail, database, compared, bodies, bucket, opened_in })
     }
 
-    /// Returns how long ago the copy of the metadata was last complete. That is normally some seconds, and
+    /// Returns how long ago the copy of the metadata was last complete. That is normally a few seconds, and
     /// grows while the primary region does not answer. Returns `None` before the first comparison with the
     /// primary region.
     pub fn copy_age(&self) -> Option<Duration> {

@@ -19,7 +19,7 @@ use crate::limits;
 use crate::server::readiness::ClusterHealth;
 
 impl ClusterNode {
-    /// Starts the background tasks, which run until `stop`.
+    /// Starts the background tasks, which run until `stop` is cancelled.
     pub fn spawn_workers(self: &Arc<Self>, tasks: &TaskTracker, stop: &CancellationToken) {
         let (roster, folder) = (self.registrar.roster().clone(), self.folder.clone());
         let lifetime = certificate_lifetime(self.site.is_frontend);

@@ -42,7 +42,7 @@ pub struct BackupSection {
     pub proxy: Option<String>,
     /// Time between two automatic backups. With 0, no automatic backups are made.
     pub interval_seconds: u64,
-    /// Rate limit for reading and writing; 0 means no limit.
+    /// Rate limit for reading and writing, in octets per second; 0 means no limit.
     pub octets_per_second: u64,
     /// Number of most recent backups to keep.
     pub keep_last: usize,

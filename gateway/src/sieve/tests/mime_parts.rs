@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A text, an attached message with a picture, and a PDF file.
+/// Builds a message with a text part, an attached message that contains a picture, and a PDF file.
 fn message() -> Case {
     let mut case = Case::new("Content-Type: multipart/mixed; boundary=a\r\nSubject: outer");
     case.message.truncate(case.message.find("Hello").expect("a body"));

@@ -39,13 +39,13 @@ pub struct ClientConfig {
 /// or later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The server sent a negative greeting, rejected both EHLO and HELO, or rejected a required STARTTLS.
+    /// The server sent a negative greeting, or rejected EHLO, HELO or LHLO with no fallback left.
     #[error("refused: {0}")]
     Refused(PeerReply),
-    /// The server replied 421 and closes the connection.
+    /// The server replied 421 and is closing the connection.
     #[error("the server closes the connection: {0}")]
     Closing(PeerReply),
-    /// TLS is required, but the server does not announce STARTTLS.
+    /// TLS is required, but the server does not announce STARTTLS or rejects the command.
     #[error("the server offers no STARTTLS")]
     NoTls,
     /// A login is required, but the server announces no mechanism that this client supports.
@@ -209,8 +209,7 @@ impl Client {
         self.replies
     }
 
-    /// Returns the time within which the next expected reply must have arrived completely (RFC 5321
-    /// §4.5.3.2).
+    /// Returns the timeout for receiving the whole of the next reply (RFC 5321 §4.5.3.2).
     pub fn reply_timeout(&self) -> Duration {
         match self.awaited.front() {
             Some(Awaited::Data) => OUTBOUND_DATA_INIT_TIMEOUT,
@@ -384,7 +383,7 @@ impl Client {
         Ok(())
     }
 
-    /// Sends AUTH if there is a login to use.
+    /// Sends AUTH if credentials are configured. Otherwise the connection is ready for a transaction.
     fn log_in(&mut self) -> Result<(), ClientError> {
         let Some(credentials) = &self.config.login else {
             self.state = State::Ready;

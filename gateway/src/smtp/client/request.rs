@@ -37,8 +37,8 @@ pub struct OutgoingRecipient {
 }
 
 impl OutgoingTransaction {
-    /// Returns whether the message must not be sent to servers without REQUIRETLS. DSNs are exempt, because
-    /// they would be lost otherwise (RFC 8689 §5).
+    /// Returns whether the message may be sent only to servers that support REQUIRETLS. DSNs are exempt,
+    /// because they would be lost otherwise (RFC 8689 §5).
     pub fn needs_require_tls(&self) -> bool {
         self.sender_tls == SenderTls::Required && self.sender.is_some()
     }

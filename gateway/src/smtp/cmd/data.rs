@@ -44,7 +44,8 @@ impl<A> Session<A> {
         }
     }
 
-    /// Ends [`Step::ReserveMemory`]: `octets` are now reserved in total, or `None` after a timeout.
+    /// Ends [`Step::ReserveMemory`]. `octets` is the total size of the reservation, or `None` if the memory
+    /// was not granted.
     pub fn memory_granted(&mut self, octets: Option<usize>) {
         let State::AwaitingMemory { then, first } = std::mem::replace(&mut self.state, State::Commands)
         else {

@@ -29,8 +29,8 @@ impl<A> Session<A> {
         if !ascii && !transaction.parameters.smtp_utf8 {
             return self.reject(&replies::NEEDS_SMTPUTF8);
         }
-        // RFC 5321 §4.5.3.1.10: recipients over the limit get 452, so that the client sends the other
-        // recipients in another transaction.
+        // RFC 5321 §4.5.3.1.10: recipients over the limit get 452, so that the client retries them in
+        // another transaction.
         let candidate = RcptCommand { path, parameters };
         let octets = transaction.recipient_octets + candidate.octets();
         if transaction.recipients.len() >= self.config.recipients || octets > RECIPIENTS_OCTETS {

@@ -208,7 +208,7 @@ mod tests {
             ("NOOP gr\u{fc}n".as_bytes(), |e| matches!(e, E::Octets)),
         ];
         for (line, expected) in cases {
-            let error = Command::parse(line).expect_err("no command");
+            let error = Command::parse(line).expect_err("the line is invalid");
             assert!(expected(&error), "{line:?}: {error:?}");
         }
         assert_eq!(Command::parse(b"RCPT TO:<\xff@b.org>"), Err(E::Octets));

@@ -1,10 +1,11 @@
 //! Dot stuffing and line endings of message data (RFC 5321 §2.3.8, §4.1.1.4, §4.5.2).
 //!
 //! Only `CRLF . CRLF` ends a message, and a leading dot is removed only after CRLF. A bare CR or LF never
-//! counts as a line ending here, not even where it is repaired, so that no other server can find a second
-//! message in the same octets (SMTP smuggling). Octets that no message may contain are repaired or removed
-//! (RFC 7103 §6 and §7.6). Refusing the message would not help, because its recipients cannot correct the
-//! program that wrote it.
+//! counts as a line ending for these rules, even when it is repaired. This prevents SMTP smuggling, where
+//! another server finds a second message in the same octets.
+//!
+//! Octets that are not allowed in a message are repaired or removed (RFC 7103 §6 and §7.6). Rejecting the
+//! message would not help, because its recipients cannot fix the program that wrote it.
 
 /// How to treat line endings other than CRLF.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

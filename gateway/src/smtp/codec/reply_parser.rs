@@ -23,7 +23,7 @@ pub struct PeerReply {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReplyError {
     /// A line does not start with a valid code and a separator.
-    #[error("the server sent something that is no reply")]
+    #[error("the server sent a malformed reply")]
     Malformed,
     /// A line, or the whole reply, is over the limit.
     #[error("the server's reply is too long")]

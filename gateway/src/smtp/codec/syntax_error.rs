@@ -1,4 +1,4 @@
-//! Why a line is not a valid command.
+//! Errors of the SMTP command parser.
 
 /// Why a line is not a valid command. The texts of `Arguments`, `Path` and `Parameter` are sent to the
 /// client.

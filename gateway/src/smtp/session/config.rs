@@ -64,7 +64,7 @@ impl Config {
         }
     }
 
-    /// Returns how to treat line endings other than CRLF. Regardless of this setting, only CRLF.CRLF ends a
+    /// Returns how this role treats line endings other than CRLF. In every role, only CRLF.CRLF ends a
     /// message.
     pub(in crate::smtp) fn line_endings(&self) -> LineEndings {
         match self.role {

@@ -153,7 +153,7 @@ mod tests {
                 Consumed::Octets(octets) => at += octets,
                 Consumed::End(_) => return (transfer, grants),
                 Consumed::NeedMemory(octets) => {
-                    assert!(octets > transfer.granted_octets, "asks for more memory than it has");
+                    assert!(octets > transfer.granted_octets, "a request must exceed the reservation");
                     transfer.granted(octets);
                     grants += 1;
                 }

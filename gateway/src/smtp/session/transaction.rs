@@ -23,7 +23,7 @@ pub struct Transaction<A> {
     pub parameters: MailParameters,
     /// Accepted recipients, in order.
     pub recipients: Vec<AcceptedRcpt<A>>,
-    /// Total length of the recipients' addresses and ORCPT values, in octets.
+    /// Octets that the accepted recipients add to a queue entry, as reported by the policy.
     pub recipient_octets: usize,
 }
 
@@ -85,6 +85,6 @@ pub struct ReceivedMessage<A> {
 pub struct RefusedMessage<A> {
     /// The message's transaction. It has no recipients if MAIL was refused.
     pub transaction: Transaction<A>,
-    /// The reply.
+    /// The error reply that the client gets.
     pub reply: Reply,
 }

@@ -31,9 +31,9 @@ pub enum AccountCommand {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Create accounts from a file. The file is a table with the columns address, name, password, quota and
-    /// forward; a Dovecot passwd-file; an LDIF export; or one JSON object per line. Existing accounts are
-    /// skipped, so an interrupted import can be run again
+    /// Create accounts from a file: a table (columns address, name, password, quota and forward), a Dovecot
+    /// passwd-file, an LDIF export, or one JSON object per line. Existing accounts are skipped, so an
+    /// interrupted import can be run again
     Import {
         /// File to import; `-` reads standard input
         file: PathBuf,

@@ -44,7 +44,7 @@ pub struct BackupRestoreArgs {
     /// Copy of cluster.key, for --all. Default: the file in the data folder
     #[arg(long, value_name = "FILE", requires = "all")]
     pub cluster_key: Option<PathBuf>,
-    /// The key from that file, if it was read before the command gave up the rights of root.
+    /// The key from the `--cluster-key` file, if it was read before the command dropped root privileges.
     #[arg(skip)]
     pub loaded_key: Option<Secret<[u8; 32]>>,
     /// Only this mailbox and those below it, such as INBOX or Work/2026

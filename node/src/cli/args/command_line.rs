@@ -38,7 +38,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// Options that find the configuration and the server.
+/// Options that locate the configuration and the server, and select the output format.
 #[derive(Debug, Args)]
 pub struct GlobalOptions {
     /// Configuration file. Default: /etc/sterna/sterna.toml if it exists, else the built-in defaults
@@ -178,12 +178,12 @@ mod tests {
         assert!(Cli::try_parse_from(["sterna", "account", "add", "no address"]).is_err());
         assert!(Cli::try_parse_from(["sterna", "user", "remove", "ann@a.example"]).is_ok());
         let zero = Cli::try_parse_from(["sterna", "account", "set", "ann@a.example", "--quota", "0"]);
-        assert!(zero.expect_err("it would reject all mail").to_string().contains("--no-quota"));
+        assert!(zero.expect_err("a quota of 0 is refused").to_string().contains("--no-quota"));
         let list = ["sterna", "alias", "add", "s@a.example", "ann@a.example,bob@a.example"];
         let Command::Alias(AliasCommand::Add { targets, .. }) =
             Cli::try_parse_from(list).expect("valid").command
         else {
-            panic!("another command");
+            panic!("expected `alias add`");
         };
         assert_eq!(targets.len(), 2);
     }

@@ -137,7 +137,7 @@ pub struct PublishArgs {
 
 fn name_server(text: &str) -> Result<SocketAddr, String> {
     let parsed = text.parse().or_else(|_| text.parse::<IpAddr>().map(|address| SocketAddr::new(address, 53)));
-    parsed.map_err(|_| "an IP address, as in 192.0.2.53 or [2001:db8::53]:5353".to_owned())
+    parsed.map_err(|_| "expected an IP address, as in 192.0.2.53 or [2001:db8::53]:5353".to_owned())
 }
 
 /// `sterna domain set`
@@ -317,6 +317,6 @@ impl FromStr for JunkScore {
             return Ok(Self(None));
         }
         let score = text.parse().ok().filter(|score| (1.0..=100.0).contains(score));
-        score.map(|score| Self(Some(score))).ok_or_else(|| "a number from 1 to 100, or default".to_owned())
+        score.map(|score| Self(Some(score))).ok_or_else(|| "expected 1 to 100, or default".to_owned())
     }
 }

@@ -93,7 +93,7 @@ pub struct MemberArgs {
     pub file: Option<PathBuf>,
 }
 
-/// Permitted authors of a group.
+/// Addresses that may write to a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum SendersChoice {
     /// Every address

@@ -84,7 +84,7 @@ pub struct ImportArgs {
     pub dry_run: bool,
 }
 
-/// An IMAP server and a login there. Without a source for the password the command prompts for it.
+/// An IMAP server and the login for it. If no option supplies the password, the command prompts for it.
 #[derive(Debug, Args)]
 pub struct ImapServerArgs {
     /// Host name of the server

@@ -38,7 +38,7 @@ pub enum QueueCommand {
     Cancel(QueueSelection),
 }
 
-/// A message, or several by their properties.
+/// Selects one message by its id, or several messages by a filter.
 #[derive(Debug, Args)]
 pub struct QueueSelection {
     /// Queue id
@@ -52,7 +52,7 @@ pub struct QueueSelection {
     pub filter: QueueFilter,
 }
 
-/// Selects messages. They must match everything that is given.
+/// Filter for queued messages. A message must match all given options.
 #[derive(Debug, Default, Args)]
 pub struct QueueFilter {
     /// Only messages from this address or domain; "<>" selects delivery reports
@@ -61,8 +61,7 @@ pub struct QueueFilter {
     /// Only messages with a waiting recipient at this address or domain
     #[arg(long, value_name = "ADDRESS")]
     pub recipient: Option<String>,
-    /// Only messages with a waiting recipient that is in this domain, or that the server with this name has
-    /// deferred
+    /// Only messages with a waiting recipient in this domain, or with a recipient deferred by this host
     #[arg(long, value_name = "DOMAIN")]
     pub destination: Option<String>,
     /// Only messages at least this old, for example 30m, 2h or 3d

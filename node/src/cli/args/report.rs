@@ -12,7 +12,7 @@ pub enum ReportCommand {
     Tls(ReportSelection),
 }
 
-/// Which reports count.
+/// Selects the reports to summarize.
 #[derive(Debug, Args)]
 pub struct ReportSelection {
     /// Only reports about this domain

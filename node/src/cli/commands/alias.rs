@@ -91,7 +91,7 @@ impl ApiCommands {
             return Ok(false);
         }
         let AccountDetails { account, messages, .. } =
-            found.with_context(|| format!("{address} leads to itself, but is no account"))?;
+            found.with_context(|| format!("{address} leads to itself, but is not an account"))?;
         let is_same = account.keep_copy == keep_copy
             && account.forward.iter().map(Address::lookup_key).eq(targets.iter().map(|one| one.lookup_key()));
         if targets.is_empty() || is_same {

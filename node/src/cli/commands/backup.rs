@@ -103,7 +103,7 @@ impl ApiCommands {
             return Ok(self.output.value(&report)?);
         }
         if report["account_created"].as_bool() == Some(true) {
-            self.output.say("The account was deleted, and is created again.")?;
+            self.output.say("The account was deleted, and has been created again.")?;
         }
         let mailboxes = report["mailboxes"].as_array().map(Vec::as_slice).unwrap_or_default();
         self.output.table(mailboxes, RESTORED_COLUMNS)?;

@@ -20,7 +20,7 @@ impl ApiCommands {
         match command {
             BodiesCommand::Status => self.bodies_status().await,
             BodiesCommand::Verify { read } => self.verify(read).await,
-            // This subcommand runs without the admin API, so it never gets here.
+            // Unreachable: this subcommand runs without the admin API.
             BodiesCommand::Recover { .. } => Ok(()),
         }
     }

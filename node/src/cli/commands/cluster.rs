@@ -75,8 +75,8 @@ pub(in crate::cli) fn key(config: &Config, output: &Output) -> anyhow::Result<()
         output.say(text.as_str())?;
     }
     Ok(output.warn(
-        "This is the content of cluster.key. Keep it secret, and a copy in another place: without it, no message in the \
-         bucket or folder can be read.",
+        "This is the content of cluster.key. Keep it secret, and store a copy elsewhere: without it, no \
+         message in the bucket or folder can be read.",
     )?)
 }
 

@@ -61,7 +61,7 @@ impl ApiCommands {
             found.retain(|mailbox| mailbox.name == *name);
             if found.is_empty() {
                 bail!(
-                    "{name} has no deleted messages: `sterna account deleted {address}` lists all that have some"
+                    "{name} has no deleted messages: `sterna account deleted {address}` lists those that do"
                 );
             }
         }

@@ -162,7 +162,7 @@ impl Diff {
 
 fn why_kept(kind: RecordKind) -> &'static str {
     match kind {
-        RecordKind::Exchange => "this server receives mail of the domain too, until you delete the record",
+        RecordKind::Exchange => "that host also receives the domain's mail until you delete the record",
         _ => "not a record of Sterna",
     }
 }

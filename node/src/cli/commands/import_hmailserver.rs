@@ -58,7 +58,7 @@ impl ApiCommands {
         }
         match results.failed {
             0 => Ok(()),
-            _ => bail!("not everything was imported: the same command tries the rest again"),
+            _ => bail!("not everything was imported: run the same command again to retry the rest"),
         }
     }
 }

@@ -65,7 +65,8 @@ impl ApiCommands {
         }
         if needs_review {
             warnings.push(format!(
-                "the import does not activate the script {SCRIPT}: a rule that is left out kept mail from later rules that delete or forward it"
+                "the import does not activate the script {SCRIPT}: a rule that is left out \
+                 protected some mail from later rules that delete or forward it"
             ));
         }
         if !dry_run {

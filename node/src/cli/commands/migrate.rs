@@ -35,7 +35,7 @@ pub(in crate::cli) async fn run(
     let new = Config::load(to)?;
     let begun = Instant::now();
     let view = Mutex::new(View { bar: Bar::new(), stage: None });
-    // An error is ignored, because there is no other place to report it.
+    // An error while drawing the progress bar is ignored, because there is nowhere to report it.
     let watcher = |sight| drop(view.lock().show(sight));
     let journey = Migration { old, new: &new, new_file: to.display().to_string(), precopy: migrating.ahead };
     let arrival = journey.run(&watcher).await;

@@ -77,7 +77,7 @@ impl ApiCommands {
         let mut query =
             query(&selected.filter) + &query_string([("id", selected.id.map(|id| id.to_string()))]);
         if query.is_empty() && !selected.all {
-            bail!("name a message by its id, select some by options such as --sender, or all by --all");
+            bail!("nothing selected: name a message by its id, or use --all or a filter such as --sender");
         }
         if selected.all {
             query.push_str("&all=true");

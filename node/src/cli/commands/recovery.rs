@@ -29,8 +29,8 @@ pub(in crate::cli) async fn recover(
     let remains = shown_remains(config, "run this on a node that was a voter", output).await?;
     if !is_accepted {
         output.say(
-            "Later entries that only other voters have would be lost. If no majority of them can be recovered, run \
-             this with --accept-loss on the node that has the most entries.",
+            "Later entries that only other voters have would be lost. If a majority of the voters cannot be \
+             recovered, run this with --accept-loss on the node that has the most entries.",
         )?;
         return Ok(());
     }
@@ -58,9 +58,9 @@ pub(in crate::cli) async fn promote(
     }
     if !is_accepted {
         output.say(format!(
-            "With --accept-loss region {region} becomes the primary one. What this node had not copied yet is lost, so do \
-             it only if the old primary region does not return. If several standbys are left, run it on the one with the \
-             most entries."
+            "With --accept-loss region {region} becomes the primary one. Data that this node has not copied \
+             yet is lost, so do this only if the old primary region will not return. If several standbys \
+             are left, run it on the one with the most entries."
         ))?;
         return Ok(());
     }
@@ -94,8 +94,8 @@ fn missing_text(missing: &MissingBodies) -> String {
     )
 }
 
-/// Prints and returns this node's state of each Raft group. Fails with `advice` if the node has no data of
-/// one of the groups.
+/// Prints and returns this node's state for each Raft group. Fails with `advice` if the node has no data for
+/// some group.
 async fn shown_remains(
     config: &Config,
     advice: &str,
@@ -127,14 +127,14 @@ async fn continue_alone(
     let others = recovery::reachable_nodes(config).await?;
     if !others.is_empty() {
         bail!(
-            "other nodes still run at {}: stop them for good if they must not continue, then run this again",
+            "other nodes still run at {}: stop them permanently if they must not continue, then try again",
             others.join(", ")
         );
     }
     if let Err(error) = recovery::give_up_others(config).await {
         output.warn(format!(
             "The bucket or shared folder cannot be changed ({error:#}), so lost nodes that start again with their \
-             data folders do not learn that they are given up."
+             data folders will not learn that they were removed."
         ))?;
     }
     recovery::force_single_voter(config, remains).await

@@ -22,7 +22,7 @@ impl ApiCommands {
                 sentences(&status).into_iter().try_for_each(|line| Ok(self.output.say(line)?))
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
-            // These subcommands are dispatched elsewhere, so they never get here.
+            // Unreachable: these subcommands are dispatched elsewhere.
             RegionCommand::Promote { .. } | RegionCommand::Drill { .. } => Ok(()),
             RegionCommand::Held => {
                 Ok(self.output.table(&self.client.list_all("/region/held").await?, QUEUE_COLUMNS)?)

@@ -90,7 +90,7 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
             }
         });
     } else {
-        let text = "in the bucket of the primary region, which must survive its loss";
+        let text = "in the bucket of the primary region: the bucket must survive the loss of that region";
         findings.push(Finding::new(STANDBY, "bodies", State::Unknown, text).with_cure("set standby.bodies"));
     }
     let (read, damaged) = (drill.read_bodies, &drill.damaged_bodies);

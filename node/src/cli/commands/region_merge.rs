@@ -48,7 +48,7 @@ impl ApiCommands {
             ))?;
         }
         self.output.say(
-            "Not taken over: flags, moves and deletions of older messages, and changes of accounts and settings.",
+            "Not merged: flags, moves and deletions of older messages, and changes of accounts and settings.",
         )?;
         match messages.failed + queued.failed {
             0 if missing_accounts.is_empty() || is_dry_run => Ok(()),

@@ -40,7 +40,7 @@ impl ApiCommands {
         let found = self.client.get(&format!("/reports/{kind}?days={days}{query}")).await?;
         let items = found["items"].as_array().cloned().unwrap_or_default();
         if items.is_empty() && !self.output.json {
-            let text = "No reports yet. Others send them to the address that `sterna domain dns` prints.";
+            let text = "No reports yet. Other servers send them to the address in `sterna domain dns`.";
             return Ok(self.output.say(text)?);
         }
         Ok(self.output.table(&items, columns)?)

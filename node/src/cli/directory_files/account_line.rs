@@ -13,8 +13,9 @@ pub(in crate::cli) struct AccountLine {
     pub(in crate::cli) password: Option<Secret<String>>,
 }
 
-/// Interprets a password field, and returns `(hash, password)`. A text that begins with `{` or `$` is a hash;
-/// any other text is the password itself.
+/// Interprets a password field, and returns `(hash, password)`. A text that begins with `{` or `$` is a hash,
+/// unless its scheme is `{PLAIN}`, `{CLEARTEXT}` or `{CLEAR}`. An empty field, `*`, `!` and `x` mean no
+/// password. Any other text is the password itself.
 pub(super) fn split_password(text: &str) -> (Option<String>, Option<Secret<String>>) {
     let plain = ["{PLAIN}", "{CLEARTEXT}", "{CLEAR}"].iter().find_map(|scheme| {
         text.get(..scheme.len())
@@ -37,6 +38,6 @@ pub(super) fn complete(text: &str, domain: Option<&DomainName>) -> Result<TypedA
     };
     whole.parse().map_err(|error: String| match text.contains('@') {
         true => error,
-        false => format!("{error}; --domain completes names without one"),
+        false => format!("{error}; use --domain for names without a domain"),
     })
 }

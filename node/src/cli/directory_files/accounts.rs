@@ -110,7 +110,7 @@ impl<R: BufRead> Iterator for JsonLines<R> {
 
 fn json_array<'a>(input: impl Read) -> anyhow::Result<Lines<'a>> {
     let accounts: Vec<Value> = serde_json::from_reader(input.take(limits::IMPORT_ARRAY_OCTETS))
-        .context("the file is no JSON array")?;
+        .context("the file is not a JSON array")?;
     let line = |(number, value)| Ok(AccountLine { number, account: of_json(value), password: None });
     Ok(Box::new((1..).zip(accounts).map(line)))
 }
@@ -133,7 +133,7 @@ fn table<'a>(
     let lines = table.map(move |row| {
         let row = row?;
         let [address, name, password, hash, octets, forward] = &row.values[..] else {
-            bail!("a row without its columns")
+            bail!("a row has missing columns")
         };
         let (password_hash, password) = match split_password(hash) {
             (None, None) => split_password(password),
@@ -268,7 +268,7 @@ mod tests {
     #[test]
     fn passwords_in_the_clear_are_no_hashes() {
         let [line] = &lines("address,password,forward\nann,correct horse,a@b.c d@e.f\n")[..] else {
-            panic!("one")
+            panic!("expected 1 line")
         };
         assert!(line.password.is_some());
         let account = line.account.as_ref().expect("valid");

@@ -55,7 +55,7 @@ fn table(text: &str, first: &str) -> anyhow::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for row in table {
         let row = row?;
-        let [address, targets, active] = &row.values[..] else { bail!("a row without its columns") };
+        let [address, targets, active] = &row.values[..] else { bail!("a row has missing columns") };
         if !["0", "false", "no"].contains(&active.to_lowercase().as_str()) {
             entries.push((row.line, address.clone(), targets.clone()));
         }

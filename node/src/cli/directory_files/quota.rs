@@ -2,7 +2,7 @@
 
 use crate::cli::byte_size::Octets;
 
-/// Parses a size. Zero or a negative number means no limit, as in other mail servers.
+/// Parses a size. An empty text, 0 and -1 mean no limit, as in other mail servers.
 pub(super) fn parse(text: &str) -> Result<Option<u64>, String> {
     let text = text.trim();
     if text.is_empty() || text == "-1" {

@@ -54,7 +54,7 @@ impl<R: Read> Table<R> {
             }
         }
         let names: Vec<&str> = wanted.iter().map(|names| names[0]).collect();
-        bail!("no header found: its first columns must be named, for example {}", names.join(","))
+        bail!("no header found: add a line with the column names, for example {}", names.join(","))
     }
 
     fn row(&self, record: &StringRecord) -> Row {

@@ -58,7 +58,7 @@ fn read_one(file: &Path) -> anyhow::Result<DirectoryState> {
     };
     for (address, group) in &mut state.groups {
         if group.owners.is_empty() {
-            bail!("group {address}: it needs owners");
+            bail!("group {address} needs owners");
         }
         group.senders.get_or_insert(if group.list { GroupSenders::Members } else { GroupSenders::Anyone });
     }

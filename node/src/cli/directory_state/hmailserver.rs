@@ -98,7 +98,7 @@ impl Merge {
                     });
                 }
                 Password::Hash(hash) if is_usable_hash(hash.expose()) => password_hash = Some(hash.clone()),
-                Password::Hash(_) => warn("its hash is of an unknown kind: set a new one"),
+                Password::Hash(_) => warn("its hash is of an unknown kind: set a new password"),
                 Password::Unusable(reason) => warn(reason),
             }
         }

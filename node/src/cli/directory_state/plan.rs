@@ -131,8 +131,8 @@ fn check_not_renamed(current: &DirectoryState, wanted: &DirectoryState) -> anyho
             && !wanted.accounts.contains_key(new)
         {
             bail!(
-                "{old} is an alias of the account {new}, which the files lack: if it was renamed, rename it there too; \
-                 else delete the alias first"
+                "{old} is an alias of the account {new}, which is not in the files: if it was renamed, \
+                 rename it in the files too; otherwise delete the alias first"
             );
         }
     }

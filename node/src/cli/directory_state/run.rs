@@ -17,7 +17,7 @@ use crate::cli::args::ApplyArgs;
 use crate::http::types::PropagationView;
 use crate::limits::APPLY_REQUESTS;
 
-/// A request to the API.
+/// A request to the API: method, path and JSON body (null for no body).
 type Request = (Method, String, Value);
 
 /// Results of all steps.
@@ -66,7 +66,7 @@ impl ApiCommands {
         }
         match failed {
             0 => Ok(()),
-            _ => anyhow::bail!("{failed} changes failed: the same command tries them again"),
+            _ => anyhow::bail!("{failed} changes failed: run the same command again to retry them"),
         }
     }
 

@@ -69,8 +69,7 @@ pub(in crate::cli) async fn recover(
             let mut state = state.borrow_mut();
             if let Err(error) = result {
                 state.failed += 1;
-                // An error is ignored. If standard error is closed, the failure still shows in the final
-                // count.
+                // A write error is ignored: the failure still shows in the final count.
                 let _ = output.warn(format!("not recovered: {error:#}"));
             }
             let _ = output.progress("messages", state.written);

@@ -130,7 +130,9 @@ pub(in crate::cli) async fn copy(
     if let Some(free) = room.free_octets.filter(|free| *free < import.all_octets) {
         let (new, free) = (Octets(import.all_octets), Octets(free));
         bail!(
-            "nothing is copied: the new messages have {new}, and {free} are free in the quota of {} or its domain. Raise it with `sterna account set` or `sterna domain set`, or leave folders out with --exclude",
+            "nothing is copied: the new messages need {new}, but only {free} are free in the quota of {} or \
+             its domain. Raise the quota with `sterna account set` or `sterna domain set`, or \
+             leave folders out with --exclude",
             options.account
         );
     }
@@ -306,7 +308,7 @@ impl Import<'_> {
                     continue;
                 }
                 ImportOutcomeView::TextNeeded => {
-                    "another command changed it meanwhile: run this one again".to_owned()
+                    "another command changed it meanwhile: run the import again".to_owned()
                 }
                 ImportOutcomeView::Refused(error) => error.message,
             };
@@ -337,8 +339,8 @@ impl Import<'_> {
     }
 }
 
-/// Splits messages into batches. Each batch stays within half of a request's limits on octets and messages,
-/// except that a larger message forms a batch of its own.
+/// Splits messages into batches. Each batch stays within half of a request's limits on octets and messages.
+/// A single message above that size forms a batch of its own.
 fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessage]> {
     std::iter::from_fn(move || {
         let mut octets = 0;

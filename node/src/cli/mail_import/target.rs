@@ -51,7 +51,7 @@ impl<'a> Target<'a> {
         Ok(page.items)
     }
 
-    /// Creates the mailbox if it does not exist, and subscribes its name.
+    /// Creates the mailbox if it does not exist, subscribes to it, or both, as `new` specifies.
     pub(super) async fn create(&self, new: &NewMailboxView) -> anyhow::Result<()> {
         let path = format!("{}/mailboxes", self.path);
         let _: Value = persist(async || self.client.call(Method::POST, &path, Some(new)).await).await?;
@@ -115,7 +115,7 @@ async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<
             Err(error)
                 if error.downcast_ref::<Temporary>().is_some() && wait <= limits::IMPORT_MAX_BACKOFF =>
             {
-                // An error is ignored, because there is no other place to report it.
+                // A write error is ignored, because there is nowhere else to report it.
                 let _ = writeln!(io::stderr(), "{error}: trying again in {} s", wait.as_secs());
                 tokio::time::sleep(wait).await;
                 wait *= 2;

@@ -13,7 +13,7 @@ use crate::cluster::rpc::connect::{connect_tls, read_response, send_request, sta
 use crate::cluster::rpc::handshake::{self, Hello, error_chain};
 use crate::limits;
 
-/// Why a question was not answered.
+/// Why a request to another node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(in crate::cluster) enum AskError {
     /// The node cannot be reached, or is not able to answer now.
@@ -45,7 +45,7 @@ pub(in crate::cluster) async fn join_at(
 ) -> Result<JoinResponse, AskError> {
     let asked = tokio::time::timeout(limits::JOIN_TIMEOUT, ask(address, secret, Some(new))).await;
     let answer = asked.unwrap_or_else(|_| Err(AskError::Unavailable("no response".into())))?;
-    answer.joined.ok_or_else(|| AskError::Unavailable("it has no cluster any more".into()))
+    answer.joined.ok_or_else(|| AskError::Unavailable("it no longer belongs to a cluster".into()))
 }
 
 async fn ask(

@@ -27,7 +27,7 @@ pub(in crate::cluster) struct SecretFile {
     last: Arc<Mutex<ClusterSecret>>,
 }
 
-/// The secret of a cluster.
+/// The cluster's shared secret, as an HMAC-SHA256 key.
 #[derive(Clone)]
 pub(in crate::cluster) struct ClusterSecret(hmac::Key);
 

@@ -160,8 +160,8 @@ impl Formation<'_> {
     }
 }
 
-/// Reports why this node has no cluster yet. The reason is reported at once, and again as a warning if the
-/// wait goes on for long.
+/// Reports why this node has no cluster yet. A new reason is logged at once. An unchanged reason is repeated
+/// as a warning at intervals.
 struct Waiting<'a> {
     health: &'a Readiness,
     last: Option<(String, Instant)>,

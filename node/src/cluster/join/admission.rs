@@ -119,7 +119,7 @@ impl Registrar {
         Ok(JoinToken { token, authority })
     }
 
-    /// Admits a node. `Error::Invalid` means that the request is at fault; other errors concern this cluster.
+    /// Admits a node. `Error::Invalid` means a bad request; any other error is a failure in this cluster.
     pub(in crate::cluster) async fn admit(
         &self,
         asking: &JoinRequest,

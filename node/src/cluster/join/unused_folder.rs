@@ -34,7 +34,8 @@ pub(super) fn check_no_node(data: &Path) -> anyhow::Result<ClusterFolder> {
     if data.join(GROUPS).exists() {
         let folder = data.join(GROUPS);
         bail!(
-            "{} is left from another node: move it away if that node is gone for good, else use another data folder",
+            "{} is left from another node: move it away if that node is permanently gone, otherwise \
+             use another data folder",
             folder.display()
         );
     }

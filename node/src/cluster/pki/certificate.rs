@@ -300,7 +300,7 @@ mod tests {
         assert_eq!((facts.from, facts.until), (begins, certified_until(NOW, limits::CERTIFICATE_LIFETIME)));
         assert_eq!(facts.key, Fingerprint::of(&key.subject_public_key_info()));
         assert_eq!(facts.key, request.fingerprint());
-        assert!(CertificateInfo::read(authority.certificate()).is_err(), "an authority is no node");
+        assert!(CertificateInfo::read(authority.certificate()).is_err(), "a CA is not a node");
     }
 
     #[test]

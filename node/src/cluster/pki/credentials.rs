@@ -92,7 +92,7 @@ impl fmt::Debug for NodeCertificate {
 pub struct CurrentCertificate(Arc<ArcSwap<NodeCertificate>>);
 
 impl CurrentCertificate {
-    /// Starts with this certificate.
+    /// Creates the shared handle with an initial certificate.
     pub fn new(credentials: NodeCertificate) -> Self {
         Self(Arc::new(ArcSwap::from_pointee(credentials)))
     }

@@ -27,7 +27,7 @@ pub struct Renewal {
 }
 
 impl Renewal {
-    /// Checks the certificate at intervals until `stop`.
+    /// Checks the certificate at intervals, and renews it when due, until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         loop {
             let renewed = stop.run_until_cancelled(self.renew_if_due(Timestamp::now())).await;

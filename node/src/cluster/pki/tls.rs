@@ -147,7 +147,7 @@ enum IdentityError {
     Unreadable(#[from] certificate::CertificateError),
     #[error("its certificate belongs to another cluster, {0}")]
     OtherCluster(ClusterId),
-    #[error("node {1} is expected at this address, but its certificate is of node {0}")]
+    #[error("node {1} is expected at this address, but the certificate belongs to node {0}")]
     OtherNode(NodeId, NodeId),
     #[error("{0}")]
     Excluded(#[from] Exclusion),

@@ -58,7 +58,7 @@ impl CallState {
     }
 }
 
-/// Size of the queue.
+/// Number of queued calls, and their total size in octets.
 #[derive(Debug, Default)]
 struct QueueUsage {
     calls: AtomicUsize,

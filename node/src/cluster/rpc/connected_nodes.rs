@@ -173,6 +173,6 @@ mod tests {
         assert!(leavers.is_empty(), "the node is still connected");
         drop(second);
         assert_eq!(leavers.try_recv(), Ok(node));
-        assert!(twins.enter(node, other, address(3), later).is_ok(), "a restart");
+        assert!(twins.enter(node, other, address(3), later).is_ok(), "a restarted node is accepted");
     }
 }

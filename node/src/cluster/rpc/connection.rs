@@ -207,8 +207,8 @@ pub(in crate::cluster) struct OrderTicket {
     after: Option<oneshot::Sender<Option<Before>>>,
 }
 
-/// Resolves when the previous ticket is dropped. Returns the ticket that has to be awaited next, if the
-/// previous one was cancelled while it waited.
+/// Resolves when the previous ticket is dropped. If that ticket was cancelled while it was still waiting,
+/// yields its predecessor, which must be awaited next.
 struct Before(oneshot::Receiver<Option<Before>>);
 
 impl CallOrder {
@@ -283,7 +283,7 @@ mod tests {
         let first = turns.next();
         (0..LINKS).for_each(|_| drop(turns.next()));
         let mut last = turns.next();
-        let Some(Before(before)) = &mut last.before else { panic!("the last ticket waits") };
+        let Some(Before(before)) = &mut last.before else { panic!("expected a predecessor") };
         let told = before.try_recv().expect("the previous ticket was cancelled");
         assert!(told.is_some_and(|mut told| told.0.try_recv().is_err()), "the first ticket is awaited next");
         drop((first, last));

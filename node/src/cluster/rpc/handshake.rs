@@ -112,7 +112,7 @@ impl Hello {
     }
 
     pub(in crate::cluster) fn write(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("numbers and texts are JSON")
+        serde_json::to_vec(self).expect("a handshake message serializes to JSON")
     }
 
     /// Checks for a common protocol version. The error names the versions of both sides.

@@ -52,7 +52,7 @@ impl PendingConnections {
 }
 
 impl Waiting {
-    /// Returns the oldest connection of the source with most connections.
+    /// Returns the oldest connection of the source with the most connections.
     fn eviction_candidate(&self) -> Option<u64> {
         let mut sources = HashMap::<IpAddr, (usize, u64)>::new();
         for (number, (source, _)) in &self.guests {

@@ -70,7 +70,7 @@ mod tests {
         let closed = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("bound");
         let reached =
             tokio::time::timeout(limits::CONNECT_TIMEOUT, race([deaf, closed, open.0].into())).await;
-        let reached = reached.expect("in time").expect("reached");
+        let reached = reached.expect("no timeout").expect("reached");
         assert_eq!(reached.peer_addr().expect("connected"), open.0);
         let refused = race([closed].into()).await.expect_err("the port is closed");
         assert!(refused.contains("refused"), "{refused}");

@@ -133,13 +133,13 @@ async fn disconnected_node_is_reported_until_it_returns() {
     call(&caller, "here").await.expect("answered");
     assert!(told.is_empty());
     assert!(wire.cut.shut_down(TIMEOUT).await);
-    let (who, until) = told.recv().await.expect("told");
+    let (who, until) = told.recv().await.expect("the lost peer is reported");
     assert_eq!(who, NodeId(7));
     peers.replace(only(NodeId(1), node.address));
     while call(&caller, "again").await.is_err() {
         tokio::task::yield_now().await;
     }
-    until.await.expect_err("it is back");
+    until.await.expect_err("the channel closes when the peer reconnects");
 }
 
 #[tokio::test]
@@ -251,7 +251,7 @@ async fn calls_arrive_in_order() {
         expected += 1;
     }
     assert_eq!(expected, 10_000);
-    assert!(scribe.seen.lock().iter().copied().eq(0..10_000), "in the order of sending");
+    assert!(scribe.seen.lock().iter().copied().eq(0..10_000), "calls arrive in the order sent");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -9,7 +9,7 @@ use super::*;
 use crate::cluster::propagation::{AppliedVersion, OwnVersion, Propagation, RpcHandler};
 use crate::limits;
 
-/// Node 1 listens. Node 2, which has applied version 9, asks it.
+/// Two nodes: node 1 listens, and node 2, which has applied version 9, queries node 1.
 struct Pair {
     caller: RpcClient,
     members: NodeList,
@@ -67,7 +67,7 @@ async fn lagging_node_answers_before_timeout() {
     pair.other.set(version.subscribe());
     let (begun, limit) = (std::time::Instant::now(), limits::PROPAGATION_TIMEOUT);
     assert_behind(&pair.standing(9, limit).await, &[(1, "node 1 has not applied it yet")]);
-    assert!(begun.elapsed() >= limits::PROPAGATION_POLL_TIMEOUT, "it waited");
+    assert!(begun.elapsed() >= limits::PROPAGATION_POLL_TIMEOUT, "the node waits for the poll timeout");
     // The node that asks can itself be the node that has not applied the change.
     version.send_replace(10);
     assert_behind(&pair.standing(10, limit).await, &[(2, "node 2 has not applied it yet")]);

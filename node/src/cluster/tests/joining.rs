@@ -40,7 +40,7 @@ async fn join_token_creates_node_files() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
     let data = tempfile::tempdir().expect("a folder");
-    let joined = ask(&realm, node.address, data.path(), None).await.expect("let in");
+    let joined = ask(&realm, node.address, data.path(), None).await.expect("admitted");
     assert_eq!(joined.facts.identity, Identity { cluster: realm.cluster, node: NodeId(2) });
     let key = cluster_key::load_or_create(&data.path().join("cluster.key")).expect("there");
     assert_eq!(key.expose(), realm.cluster_key.expose());
@@ -53,7 +53,7 @@ async fn join_token_creates_node_files() {
     let caller = caller(CurrentCertificate::new(kept), &node);
     assert_eq!(call(&caller, "hello").await.expect("an answer"), "2 Log hello");
 
-    let again = ask(&realm, node.address, data.path(), None).await.expect_err("a node already");
+    let again = ask(&realm, node.address, data.path(), None).await.expect_err("already a node");
     assert!(again.to_string().contains("belongs to node 2"), "{again:#}");
 }
 
@@ -104,7 +104,7 @@ async fn join_with_bad_token_is_rejected() {
     assert!(format!("{refused:#}").contains("UnknownIssuer"), "{refused:#}");
     assert!(ClusterFolder::below(data.path()).credentials().expect("readable").is_none());
     // A retry succeeds, with the key of the first attempt.
-    let joined = ask(&realm, node.address, data.path(), None).await.expect("let in");
+    let joined = ask(&realm, node.address, data.path(), None).await.expect("admitted");
     assert_eq!(joined.facts.identity.node, NodeId(2));
 }
 
@@ -132,7 +132,7 @@ async fn first_node_moves_ca_key_to_storage() {
     assert!(folder.bootstrap_authority_key().expect("readable").is_none());
     let cluster = roster.cluster().await.expect("there");
     assert_eq!(cluster.id, founder.facts.identity.cluster);
-    let authority = Authority::of(&cluster).expect("it fits");
+    let authority = Authority::of(&cluster).expect("the key matches the certificate");
     assert_eq!(authority.certificate(), &founder.authority);
     let nodes = roster.nodes().await.expect("lists");
     assert_eq!((nodes.len(), nodes[0].id, nodes[0].address.as_str()), (1, NodeId(1), "one.example:8426"));
@@ -153,7 +153,7 @@ async fn certificate_renews_with_third_of_lifetime_left() {
         lifetime: limits::CERTIFICATE_LIFETIME,
     };
     let now = Timestamp::now();
-    assert!(!renewal.renew_if_due(now).await.expect("looked at"));
+    assert!(!renewal.renew_if_due(now).await.expect("checked"));
     let late = now.plus(limits::CERTIFICATE_LIFETIME * 7 / 10);
     assert!(renewal.renew_if_due(late).await.expect("renewed"));
     let after = live.current().facts;
@@ -163,7 +163,7 @@ async fn certificate_renews_with_third_of_lifetime_left() {
     assert_eq!((node.key, node.certified_until), (after.key, after.until));
     realm.roster.remove(NodeId(1), now).await.expect("removed");
     let later = late.plus(limits::CERTIFICATE_LIFETIME * 7 / 10);
-    assert!(renewal.renew_if_due(later).await.is_err(), "a removed node gets none");
+    assert!(renewal.renew_if_due(later).await.is_err(), "a removed node cannot renew its certificate");
 }
 
 #[tokio::test]
@@ -185,7 +185,7 @@ async fn certificate_not_yet_valid_uses_previous_one() {
     assert!(renewal.renew_if_due(ahead).await.expect("renewed"));
     assert!(!live.current().facts.is_valid(now));
     assert_eq!(folder.credentials_at(now).expect("readable").expect("there").facts, before, "after a start");
-    assert!(!renewal.renew_if_due(now).await.expect("looked at"), "the one before it is good");
+    assert!(!renewal.renew_if_due(now).await.expect("checked"), "the previous certificate is valid");
     assert_eq!(live.current().facts, before);
     let shown = folder.credentials_at(ahead).expect("readable").expect("there").facts;
     assert!(shown.is_valid(ahead) && shown != before);
@@ -323,7 +323,7 @@ async fn unauthenticated_clients_can_only_request_join() {
     }
     // Only one request per connection is accepted.
     let mut sender =
-        connect::connect(&at, tls::join_client_config(authority).expect("right")).await.expect("connects");
+        connect::connect(&at, tls::join_client_config(authority).expect("valid")).await.expect("connects");
     connect::send_request(&mut sender, "/join", "x".into()).await.expect("an answer");
     while let Ok(answer) = connect::send_request(&mut sender, "/join", "x".into()).await {
         let (_, told) = connect::read_response(answer, 1000).await.expect("short");
@@ -331,7 +331,7 @@ async fn unauthenticated_clients_can_only_request_join() {
     }
     // The error does not quote the invalid request, because errors are logged.
     let mut sender =
-        connect::connect(&at, tls::join_client_config(authority).expect("right")).await.expect("connects");
+        connect::connect(&at, tls::join_client_config(authority).expect("valid")).await.expect("connects");
     let answer =
         connect::send_request(&mut sender, "/join", br#"{"hello":"hush-hush"}"#.as_slice().into()).await;
     let (_, told) = connect::read_response(answer.expect("an answer"), 1000).await.expect("short");
@@ -348,7 +348,7 @@ async fn removed_node_cannot_rejoin_with_old_token() {
     let key = ClusterFolder::below(data.path());
     key.make().expect("made");
     let key = key.key_for_joining().expect("made").serialize_pem();
-    ask(&realm, node.address, data.path(), Some(&token)).await.expect("let in");
+    ask(&realm, node.address, data.path(), Some(&token)).await.expect("admitted");
     realm.roster.remove(NodeId(2), Timestamp::now()).await.expect("removed");
     // Joins again with the same key.
     std::fs::remove_file(data.path().join("cluster/node.pem")).expect("there");
@@ -357,7 +357,7 @@ async fn removed_node_cannot_rejoin_with_old_token() {
     assert!(refused.to_string().contains("node 2 was removed"), "{refused:#}");
     // A node that joins later learns of the removal from its join response.
     let other = tempfile::tempdir().expect("a folder");
-    ask(&realm, node.address, other.path(), None).await.expect("let in");
+    ask(&realm, node.address, other.path(), None).await.expect("admitted");
     let members = ClusterFolder::below(other.path()).members().expect("there");
     assert!(
         members.removed.contains(&NodeId(2)) && members.addresses.contains_key(&NodeId(3)),

@@ -73,7 +73,7 @@ impl TestPki {
             .authority
             .issue(NodeId(node), &request, issued, limits::CERTIFICATE_LIFETIME)
             .expect("issued");
-        NodeCertificate::of_key(certificate, &key, self.authority.certificate().clone()).expect("they fit")
+        NodeCertificate::of_key(certificate, &key, self.authority.certificate().clone()).expect("key matches")
     }
 
     fn live(&self, node: u64) -> CurrentCertificate {
@@ -150,7 +150,7 @@ impl RequestHandler for EchoWithSender {
 fn assert_not_sent(outcome: Result<Bytes, CallError>, reason: &str) {
     match outcome {
         Err(CallError::NotSent(_, told)) if told.contains(reason) => {}
-        other => panic!("{reason:?} expected, not {other:?}"),
+        other => panic!("expected {reason:?}, got {other:?}"),
     }
 }
 

@@ -32,7 +32,7 @@ async fn server_identifies_calling_node() {
     assert_eq!(call(&caller, "good morning").await.expect("an answer"), "7 Log good morning");
     let votes = caller.call(NodeId(1), Channel::Votes, "me".into(), TIMEOUT.into()).await;
     assert_eq!(votes.expect("an answer"), "7 Votes me");
-    assert!(node.drain.shut_down(TIMEOUT).await, "its connections end");
+    assert!(node.drain.shut_down(TIMEOUT).await, "the connections close before the timeout");
 }
 
 #[tokio::test]
@@ -48,7 +48,7 @@ async fn node_of_other_cluster_is_rejected() {
         realm.authority.certificate().clone(),
         realm.authority.key().expose(),
     );
-    let crossed = TestPki { authority: authority.expect("it fits"), ..crossed };
+    let crossed = TestPki { authority: authority.expect("the key matches"), ..crossed };
     assert_not_sent(call(&caller(crossed.live(7), &node), "x").await, "another cluster");
     let mute = CurrentCertificate::new(crossed.credentials(7, Timestamp::now()));
     let refused = foreign_handshake(&node, mute).await;
@@ -221,9 +221,9 @@ async fn duplicate_node_identity_is_reported_to_both() {
     call(&first, "I am seven").await.expect("an answer");
     assert_eq!(first.rival(), None);
     assert_not_sent(call(&second, "so am I").await, "two nodes run with the identity");
-    call(&first, "who else?").await.expect("the first stays");
+    call(&first, "who else?").await.expect("the first node stays connected");
     for one in [&first, &second] {
-        let rival = one.rival().expect("told");
+        let rival = one.rival().expect("the duplicate is reported");
         assert!(rival.contains("/node/7") && rival.contains("127.0.0.1:"), "{rival}");
     }
     // The second node is accepted after the first has disconnected.
