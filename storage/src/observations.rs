@@ -9,8 +9,8 @@ use crate::kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transact
 use crate::limits::OBSERVATION_DAYS;
 use crate::types::OperationId;
 
-/// What was observed. The numbers are part of stored keys, in the same position as those of
-/// [`crate::reports::ReportKind`], so they must never change.
+/// What was observed. The discriminants are part of stored keys and must never change. They occupy the same
+/// key position as the discriminants of [`crate::reports::ReportKind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Observed {
@@ -72,8 +72,8 @@ impl ObservationStore {
         Ok(Some(DueReport { day: reader.u32()?, domain: reader.text()? }))
     }
 
-    /// Removes and returns the observations, so that only one node reports them. If the result of the commit is unknown,
-    /// they may be lost.
+    /// Removes and returns the observations, so that only one node reports them. They may be lost if the
+    /// outcome of the commit is unknown.
     pub async fn take(&self, kind: Observed, due: &DueReport) -> Result<Vec<Bytes>> {
         let range = range_of(kind, due);
         let take = async |tx: &mut Transaction| {
@@ -84,7 +84,7 @@ impl ObservationStore {
         self.database.run(take).await
     }
 
-    /// Deletes observations that could not be reported.
+    /// Deletes observations that are still unreported after [`OBSERVATION_DAYS`] days.
     pub async fn delete_expired(&self) -> Result<()> {
         let oldest = self.database.now().await?.day().saturating_sub(OBSERVATION_DAYS);
         for kind in [Observed::Messages, Observed::Connections] {

@@ -63,7 +63,7 @@ impl ReportStore {
     }
 
     /// Reads the reports that arrived at most `age` ago, oldest first, one page at a time. Pass the returned
-    /// key to get the next page. The key is `None` after the last page.
+    /// key as `after` to get the next page. The key is `None` only if the page is empty, which marks the end.
     pub async fn read(
         &self,
         kind: ReportKind,

@@ -60,8 +60,7 @@ pub(crate) const DEVICE_CHECKS: &[Check] = &[record::<LoginHistory>, record::<Pu
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;
     for needle in ["", "a", " b", "a b", "中文本"] {
-        // Damaged postings result in an error, as a table that cannot be opened does. Only a panic is a
-        // failure.
+        // Damaged postings return an error, which is acceptable. Only a panic fails the check.
         let _ = table.find(&SearchPattern::new(needle));
     }
     Ok(())
@@ -69,7 +68,7 @@ fn word_table(octets: &Bytes) -> Result<()> {
 
 fn message(octets: &Bytes) -> Result<()> {
     let message = StoredMessage::decode(octets)?;
-    let head = StoredMessage::decode_flags_and_modseq(octets).expect("its head can be read if all of it can");
+    let head = StoredMessage::decode_flags_and_modseq(octets).expect("a valid record has a valid head");
     assert_eq!(head, (message.flags.clone(), message.modseq));
     assert_round_trip(octets, |octets| Ok(StoredMessage::decode(octets)?.encode()))
 }
@@ -90,7 +89,7 @@ fn changes(octets: &Bytes) -> Result<()> {
     assert!(changes.iter().all(|run| 0 < run.first && run.first <= run.last));
     assert!(changes.windows(2).all(|pair| pair[0].last < pair[1].first));
     let again = change_log::encode(&changes);
-    let read: Vec<_> = again.iter().flat_map(|part| change_log::decode(part).expect("own form")).collect();
+    let read: Vec<_> = again.iter().flat_map(|part| change_log::decode(part).expect("decodes")).collect();
     assert_eq!(read, changes);
     Ok(())
 }
@@ -120,7 +119,7 @@ fn outline(octets: &Bytes) -> Result<()> {
     assert!(columns.uids.iter().all(|uid| uids.contains(uid)));
     assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.uids.len(), columns.uids.len()));
     let again = codec::encode(&columns, part, &table);
-    let runs = codec::decode(&again, part, (&mut table, &keywords)).expect("own form");
+    let runs = codec::decode(&again, part, (&mut table, &keywords)).expect("decodes");
     let read = Columns::from_runs(&runs.expect("a block with columns"));
     assert!(read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags);
     Ok(())

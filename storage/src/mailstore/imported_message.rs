@@ -1,5 +1,5 @@
-//! Messages from other mail servers, as callers pass them in, and the ids that ensure that each message is
-//! stored only once.
+//! Input and result types of an import from another mail server. Ids ensure that each message is stored only
+//! once.
 
 use super::NewMessage;
 use crate::types::ImportId;
@@ -19,7 +19,7 @@ pub struct ImportedMessage {
     pub message: Option<NewMessage>,
 }
 
-/// What became of an imported message.
+/// Result of importing one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ImportOutcome {
     /// It was stored.

@@ -11,7 +11,7 @@ use crate::{Error, Result};
 
 /// A mailbox's full name: UTF-8 (RFC 9051 §5.1), levels separated by `/`, no empty level, no control
 /// characters, no leading `#` (RFC 9051 §5.1.2.1), at most [`MAILBOX_NAME_OCTETS`] octets and
-/// [`MAILBOX_NAME_LEVELS`] levels. If the first level is INBOX in any case, it becomes `INBOX`
+/// [`MAILBOX_NAME_LEVELS`] levels. If the first level is INBOX, ignoring case, it is normalized to `INBOX`
 /// (RFC 9051 §5.1).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -85,8 +85,8 @@ impl MailboxName {
         self.0.strip_prefix(&*other.0).is_some_and(|rest| rest.starts_with(Self::SEPARATOR))
     }
 
-    /// Returns this name after `from` was renamed to `to`. `Invalid` if `from` is neither this name nor one
-    /// of its superiors, or if the result exceeds a limit.
+    /// Returns this name after `from` was renamed to `to`. `from` must be this name or one of its superiors.
+    /// `Invalid` if this name does not start with `from`, or if the result exceeds a limit.
     pub fn renamed(&self, from: &Self, to: &Self) -> Result<Self> {
         match self.0.strip_prefix(&*from.0) {
             Some(rest) => format!("{}{rest}", to.0).parse(),
@@ -248,7 +248,7 @@ mod tests {
         #[test]
         fn mailbox_name_text_round_trips(text in "\\PC{0,40}") {
             if let Ok(parsed) = text.parse::<MailboxName>() {
-                prop_assert_eq!(parsed.as_str().parse::<MailboxName>().expect("own text"), parsed);
+                prop_assert_eq!(parsed.as_str().parse::<MailboxName>().expect("parses"), parsed);
             }
         }
     }

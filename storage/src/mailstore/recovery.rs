@@ -52,8 +52,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns the number of the first data loss that is later than loss number `losses` and for which the
-    /// UIDNEXT of all mailboxes was recorded.
+    /// Returns the number of the first data loss after loss number `losses` that has a complete record of
+    /// UIDNEXT values.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }

@@ -31,8 +31,8 @@ pub struct MailStoreConfig {
     /// Memory limit for all views in octets, above which idle ones are evicted. A view takes 2 KiB plus 16
     /// octets per message. Views in use by sessions stay.
     pub view_cache_octets: u64,
-    /// Whether no other node commits to the same store (engine `local`). Views then need not check the store
-    /// for other commits.
+    /// True if only this node commits to the store (engine `local`). Views then need not check the store for
+    /// other commits.
     pub single_node: bool,
     /// How often deferred tasks are run.
     pub task_interval: Duration,

@@ -79,7 +79,7 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
 }
 
 /// Lets a retired installation serve again. `Invalid` if it was not retired. The caller must know that the
-/// new installation has not served since, or accept the loss of whatever the new installation has received.
+/// new installation has never served clients, or accept the loss of whatever it has received.
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
         if left(tx).await?.is_none() {

@@ -70,7 +70,7 @@ pub struct PassResult {
     pub stand: PassProgress,
     /// Checksums of the source.
     pub source: Checksums,
-    /// Checksums of the target before the pass.
+    /// Checksums of the target as the pass read it, before any differences were written.
     pub target: Checksums,
 }
 
@@ -84,8 +84,8 @@ pub struct MetadataMigration {
 impl MetadataMigration {
     /// Takes over the target from earlier runs. `source` is `None` while the source's metadata cannot be
     /// read, in which case only objects can be copied. `Invalid` if the target contains data that this
-    /// migration did not write, or if the source is empty, was migrated elsewhere, or is itself the target of
-    /// an unfinished migration.
+    /// migration did not write. Also `Invalid` if the source is empty, was migrated elsewhere, or is itself
+    /// the target of an unfinished migration.
     pub async fn begin(
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
@@ -335,10 +335,10 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
         .mail
         .run(async |tx| {
             if markers::filling(tx).await?.is_some_and(|filling| !filling.is_whole) {
-                return Err(refused("the old installation is an unfinished migration target: are the two configurations exchanged?"));
+                return Err(refused("the old installation is an unfinished migration target: are the two configurations swapped?"));
             }
             let id =
-                id.ok_or_else(|| refused("the old installation is empty: are the two configurations exchanged?"))?;
+                id.ok_or_else(|| refused("the old installation is empty: are the two configurations swapped?"))?;
             Ok((Some(id.cluster()), markers::left(tx).await?))
         })
         .await

@@ -111,7 +111,7 @@ impl ObjectMigration {
             if held.objects > 0 || is_marked {
                 let name = self.copier.target.bucket().name();
                 let text =
-                    format!("{name}, the new place for bodies, is not empty: {} objects", held.objects);
+                    format!("the new body location {name} is not empty: it has {} objects", held.objects);
                 return Err(Error::Invalid(text.into()));
             }
         }
@@ -218,8 +218,8 @@ impl ObjectMigration {
     }
 
     /// Deletes from the target the objects that an earlier run copied and that the source no longer has.
-    /// Sends no request if the number of recorded objects equals `there`, the number of objects in the
-    /// source.
+    /// `there` is the number of objects in the source. If it equals the number of recorded objects, no
+    /// request is sent to either bucket.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
         let mut left = copied_objects();

@@ -1,5 +1,5 @@
 //! Retries the requests of a migration for a limited time while one side is unavailable. After that the run
-//! fails; what it has written remains, and the next run resumes where this run stopped.
+//! fails. The data already written is kept, and the next run resumes from there.
 
 use std::fmt;
 use std::time::Duration;

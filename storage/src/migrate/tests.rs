@@ -89,7 +89,7 @@ async fn moved(source: &InstallationDatabases, target: &InstallationDatabases) -
 
 fn says(outcome: Result<impl Sized>, words: &str) {
     let error = outcome.map(drop).expect_err(words);
-    assert!(error.to_string().contains(words), "{error}, not: {words}");
+    assert!(error.to_string().contains(words), "expected `{words}` in: {error}");
 }
 
 /// Changes the source at random: keys of every subspace, short and long values, existing and new keys.
@@ -130,7 +130,7 @@ async fn migration_keeps_store_clock() {
         found.await.expect("commits");
         let (mail, config) = (Database::new(MemoryEngine::new()), Database::new(MemoryEngine::new()));
         // The target's nodes have already created a store clock.
-        config.now().await.expect("founded");
+        config.now().await.expect("creates the clock");
         let target = if is_split { InstallationDatabases { mail, config } } else { one(mail) };
         moved(&source, &target).await.expect("moves");
         for db in [&target.mail, &target.config] {
@@ -209,7 +209,7 @@ async fn killed_migration_run_resumes() {
     assert_eq!(beginning, ResumePoint::Resumed);
     let first = AtomicU32::new(u32::MAX);
     let watcher = |stand: &PassProgress| {
-        let written = u32::try_from(stand.set).expect("few");
+        let written = u32::try_from(stand.set).expect("fits in u32");
         first.fetch_min(if stand.pass == 1 { 1000 - written } else { 1000 }, Ordering::Relaxed);
     };
     let pass = mover.copy_until_equal(&watcher).await.expect("ends");
@@ -268,7 +268,7 @@ async fn migration_never_activates_both_installations() {
     assert_eq!(stand().await, (false, true));
     assert_eq!(moved(&source, &target).await.expect("nothing to do"), ResumePoint::Done);
     says(begun(&source, &memory()).await, "has moved to elsewhere already");
-    reactivate_source(&source.mail).await.expect("was left");
+    reactivate_source(&source.mail).await.expect("was retired");
     assert_eq!(stand().await, (true, true), "both installations can serve after --undo");
     says(reactivate_source(&source.mail).await, "was not retired");
     says(begun(&source, &target).await, "not empty");
@@ -278,12 +278,12 @@ async fn migration_never_activates_both_installations() {
 async fn migration_rejects_filled_or_swapped_target() {
     let source = used().await;
     says(begun(&source, &used().await).await, "not empty");
-    says(begun(&memory(), &memory()).await, "are the two configurations exchanged");
+    says(begun(&memory(), &memory()).await, "are the two configurations swapped");
     let target = memory();
     begun(&source, &target).await.expect("begins");
     says(
         begun(&target, &source).await,
-        "is an unfinished migration target: are the two configurations exchanged",
+        "is an unfinished migration target: are the two configurations swapped",
     );
     let other = memory();
     set(&other.mail, &[(b"bi", &[8; 16])]).await;

@@ -178,7 +178,7 @@ impl Queue {
         entry::set_payload(tx, entry.id, &entry.payload, true)
     }
 
-    /// To be called if it is unknown whether [`Queue::put_claimed`] was committed. If that transaction was
+    /// Records that the outcome of a [`Queue::put_claimed`] transaction is unknown. If that transaction was
     /// committed, or is committed within the next few minutes, [`Queue::claim_due`] returns the entry.
     pub fn note_unknown_claim(&self, id: QueueId) {
         self.inner.late_entries.lock().add(id, Instant::now());
@@ -190,7 +190,7 @@ impl Queue {
     }
 
     /// Fails with `NotFound` if the claim is no longer valid: the entry was cancelled, or another node has
-    /// taken it over. To be called before the step that cannot be undone (sending the final dot of SMTP
+    /// taken it over. Call this before the irreversible step of a delivery (sending the final dot of SMTP
     /// DATA).
     pub async fn check_claim(&self, claim: &Claim) -> Result<()> {
         claimed_header(&mut self.inner.db.begin(), claim).await.map(|_| ())

@@ -25,7 +25,7 @@ const SIGNAL: u8 = 0xfe;
 /// A message that waits for delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Id of the entry, which the `250` reply contains.
+    /// Id of the entry, as reported in the SMTP `250` reply.
     pub id: QueueId,
     /// When the message was accepted, by the store clock ([`super::Queue::now`]).
     pub created: Timestamp,
@@ -42,7 +42,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Creates an entry that is due when it is added, at `now`. `body` is the id of its body and its size in octets.
+    /// Creates an entry that is due at `now`. `body_size` is in octets.
     pub fn new(id: QueueId, now: Timestamp, (body, body_size): (BodyId, u64), payload: Bytes) -> Self {
         Self { id, created: now, due: now, body, body_size, payload, held: false }
     }

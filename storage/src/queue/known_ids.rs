@@ -1,5 +1,5 @@
-//! Queue ids that this installation is responsible for, recorded when data was lost and when queues are
-//! merged. They allow the queue of a former primary region to be merged without duplicates.
+//! Queue ids that this installation is responsible for. They are recorded after a data loss and during a
+//! merge of queues, so that the queue of a former primary region can be merged without duplicates.
 //!
 //! | key | value |
 //! | --- | --- |

@@ -1,7 +1,7 @@
-//! Entries that this node may have added as already claimed, in a commit with an unknown result. Such a
-//! commit can take effect even after a read has not found the entry, because a leader that regains its quorum
-//! commits what is in its log. No other worker takes such an entry, so this node keeps looking for the entry
-//! for a few minutes.
+//! Tracks entries that this node added as already claimed, in a commit with an unknown outcome. Such a commit
+//! can still take effect after a read has failed to find the entry, because a leader that regains its quorum
+//! commits its log. No other worker takes a claimed entry, so this node keeps polling for it for a few
+//! minutes.
 
 use tokio::time::Instant;
 
@@ -35,8 +35,8 @@ impl LateEntries {
         self.0.retain(|entry| entry.id != id);
     }
 
-    /// Records that the entries in `sought` were looked for at `now`. Forgets those that were found, and
-    /// those whose commit can no longer take effect.
+    /// Records a lookup of the entries in `sought` at `now`. Forgets an entry if it was found, or if its
+    /// commit can no longer take effect.
     pub(super) fn looked(&mut self, sought: &[QueueId], is_found: impl Fn(QueueId) -> bool, now: Instant) {
         self.0.retain_mut(|entry| {
             if !sought.contains(&entry.id) {

@@ -21,8 +21,7 @@ use crate::{Error, Result};
 /// Length of a counting period. A period begins with its first message.
 const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// Number of messages of one account that may be committed concurrently without an exact count. A message
-/// adds no read conflict if this many messages with the same number of recipients would still be within the
-/// limit.
+/// skips the read conflict if the remaining limit has room for this many messages with its recipient count.
 const PARALLEL: u64 = 100;
 
 /// The number of external recipients of one message, and the daily limit of its sender.
@@ -137,7 +136,7 @@ mod tests {
         let wait = other.time_until_sending(AccountId(1)).await.expect("reads");
         assert!(wait > Duration::from_secs(86_000) && wait <= Duration::from_secs(86_400), "{wait:?}");
         other.forget_sent(AccountId(1)).await.expect("removed");
-        count(1, 10).await.expect("counted anew");
+        count(1, 10).await.expect("the count was reset");
     }
 
     #[tokio::test]
@@ -150,7 +149,7 @@ mod tests {
             let [mut one, mut other] = [fixture.db.begin(), fixture.db.begin()];
             sent.count_in(&mut one).await.expect("within the limit");
             sent.count_in(&mut other).await.expect("within the limit");
-            one.commit().await.expect("the first one");
+            one.commit().await.expect("the first commit succeeds");
             assert_eq!(matches!(other.commit().await, Err(Error::Conflict)), is_exact);
             count(SentRecipients { recipients, ..sent }).await.expect("within the limit");
         }

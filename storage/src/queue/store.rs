@@ -22,7 +22,7 @@ use crate::{Error, Result};
 /// Settings for claims.
 #[derive(Debug, Clone)]
 pub struct QueueConfig {
-    /// Whether no other node uses the queue, as with the `local` engine. Claims of an earlier process are
+    /// True if only this node uses the queue, as with the `local` engine. Claims of an earlier process are
     /// then released at once.
     pub single_node: bool,
     /// How long another node's heartbeat must be unchanged, as observed here, before its claims are taken

@@ -73,7 +73,7 @@ impl Queue {
         Ok(freed)
     }
 
-    /// Releases all claims of this incarnation and deletes its heartbeat. To be called at the end of a
+    /// Releases all claims of this incarnation and deletes its heartbeat. Call this at the end of a
     /// shutdown, after the workers have stopped.
     pub async fn release_claims(&self) -> Result<()> {
         let own = self.inner.incarnation;

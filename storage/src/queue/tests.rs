@@ -43,7 +43,7 @@ impl Fixture {
     }
 
     async fn put(&self, queue: &Queue, created: i64, due: i64, payload: Bytes) -> Entry {
-        let staged = self.bodies.write(DomainId(1), b"a message").await.expect("taken in");
+        let staged = self.bodies.write(DomainId(1), b"a message").await.expect("staged");
         let created = Timestamp::from_millis(created);
         let entry = Entry {
             id: QueueId::new(created),
@@ -198,7 +198,7 @@ impl Model {
                 assert!(matches!(queue.cancel(id).await, Err(Error::NotFound(_))));
                 self.entries.remove(&id);
             }
-            other => unreachable!("{other:?} is a worker's"),
+            other => unreachable!("{other:?} is not an administrator's command"),
         }
     }
 
@@ -269,7 +269,7 @@ async fn claims_of_stopped_node_are_taken_over() {
     assert!(matches!(one.check_claim(&claim).await, Err(Error::NotFound(_))));
     let taken = two.claim_due(at(0), 10).await.expect("reads").remove(0);
     assert!(matches!(one.remove(&claim).await, Err(Error::NotFound(_))));
-    two.remove(&taken).await.expect("holds");
+    two.remove(&taken).await.expect("claim is valid");
 }
 
 #[tokio::test]
@@ -284,7 +284,7 @@ async fn outage_of_store_causes_no_takeover() {
     let seconds = std::cell::Cell::new(5);
     let clock = || start + Duration::from_secs(seconds.replace(65));
     assert_eq!(two.beat_and_take_over(clock).await.expect("reads"), 0);
-    one.check_claim(&claim).await.expect("holds");
+    one.check_claim(&claim).await.expect("claim is valid");
     assert_eq!(two.beat_and_take_over(|| start + Duration::from_secs(85)).await.expect("reads"), 1);
 }
 
@@ -300,7 +300,7 @@ async fn presumed_dead_node_can_continue() {
     house.put(&one, 1, 0, Bytes::new()).await;
     let claim = one.claim_due(at(0), 10).await.expect("reads").remove(0);
     assert_eq!(two.beat_and_take_over(|| start + Duration::from_secs(32)).await.expect("reads"), 0);
-    one.remove(&claim).await.expect("holds");
+    one.remove(&claim).await.expect("claim is valid");
 }
 
 #[tokio::test]
@@ -360,7 +360,7 @@ async fn claims_with_unknown_commit_are_recovered() {
     entries.sort_unstable();
     assert_eq!(claimed, entries);
     for claim in &claims {
-        queue.remove(claim).await.expect("holds");
+        queue.remove(claim).await.expect("claim is valid");
     }
 }
 
@@ -417,7 +417,7 @@ async fn returned_node_never_repeats_heartbeat() {
             let now = start + Duration::from_secs(round * 100 + seconds);
             two.beat_and_take_over(|| now).await.expect("takes over");
         }
-        assert_eq!(house.db.begin().get(&own).await.expect("reads"), None, "it is taken for stopped");
+        assert_eq!(house.db.begin().get(&own).await.expect("reads"), None, "the takeover deletes it");
     }
 }
 
@@ -439,7 +439,7 @@ async fn long_queue_payloads_are_stored_and_replaced() {
     let entry = house.put(&queue, 1, 0, long.clone()).await;
     assert_eq!(queue.entry(entry.id).await.expect("is there").entry.payload, long);
     let claim = queue.claim_due(at(0), 1).await.expect("reads").remove(0);
-    queue.reschedule(&claim, at(1), &Bytes::from_static(b"short")).await.expect("holds");
+    queue.reschedule(&claim, at(1), &Bytes::from_static(b"short")).await.expect("claim is valid");
     assert_eq!(queue.entry(entry.id).await.expect("is there").entry.payload, "short");
     let claim = queue.claim_due(at(1), 1).await.expect("reads").remove(0);
     let endless = Bytes::from(vec![0; 3 << 20]);
@@ -450,7 +450,7 @@ async fn long_queue_payloads_are_stored_and_replaced() {
 async fn preclaimed_entry_stays_claimed_until_restart() {
     let house = Fixture::new().await;
     let queue = house.queue(true).await;
-    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("taken in");
+    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("staged");
     let entry = Entry {
         id: QueueId::new(at(1)),
         created: at(1),
@@ -540,7 +540,7 @@ async fn queue_opens_with_unreadable_claimed_entry() {
 async fn claimed_entry_with_late_commit_is_found() {
     let house = Fixture::new().await;
     let queue = house.queue(true).await;
-    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("taken in");
+    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("staged");
     let entry = Entry {
         id: QueueId::new(at(1)),
         created: at(1),

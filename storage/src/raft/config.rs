@@ -28,8 +28,8 @@ pub struct GroupConfig {
     pub log_retention_octets: u64,
     /// Maximum age of a read version.
     pub transaction_life: Duration,
-    /// Initial interval between scans for live values in a log segment that is kept only for its separated
-    /// values.
+    /// Initial interval between scans for live values. Applies to log segments that are kept only because
+    /// they hold separated values.
     pub value_look: Duration,
     /// Heartbeat and election timeouts.
     pub timing: ElectionTiming,

@@ -41,7 +41,7 @@ pub struct Group {
     pub(super) reception: SnapshotReceiver,
     /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,
-    /// Time since which the disk has confirmed none of the log's pending entries.
+    /// When the disk stopped confirming the log's pending entries; `None` while the disk works.
     pub(super) disk_silent_since: Mutex<Option<Instant>>,
     /// Set if this member lags. Until this time, reads go to other voters.
     pub(super) redirect_until: Mutex<Option<Instant>>,

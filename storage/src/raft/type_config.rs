@@ -51,7 +51,7 @@ pub(crate) struct Proposal(pub(crate) Bytes);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ApplyOutcome {
     Applied,
-    /// The entry was appended in a different term than the one in which its conflicts were checked.
+    /// The entry's conflicts were checked in one term, but the entry was appended in another.
     Skipped,
 }
 

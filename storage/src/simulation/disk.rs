@@ -86,8 +86,8 @@ impl SimulatedDisk {
         self.0.lock().fails_to_sync = true;
     }
 
-    /// Makes the next write of more than `octets` octets fail after it has written `octets` octets; `None`
-    /// cancels this.
+    /// Makes the next write that is longer than `octets` stop at that length and fail. `None` cancels the
+    /// fault.
     pub fn cut_next_write(&self, octets: Option<usize>) {
         self.0.lock().cuts_write_at = octets;
     }

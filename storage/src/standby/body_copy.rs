@@ -31,7 +31,7 @@ pub struct BodyCopyConfig {
     pub source: Bucket,
     /// The standby's own bucket.
     pub target: Bucket,
-    /// Owner with which the standby's bucket is marked: see [`super::copy_owner`].
+    /// Owner id for the ownership marker of the standby's bucket: see [`super::copy_owner`].
     pub owner: [u8; 16],
     /// This node's private database, which records what was copied.
     pub records: Database,
@@ -282,9 +282,9 @@ impl BodyCopy {
         Ok(())
     }
 
-    /// Deletes the copy of an object that the metadata no longer refers to. The local replica is not enough
-    /// to decide this, because after a restart the replica may have fallen back to a state from before the
-    /// object was created. So an object that the replica lacks is also looked up in the primary region.
+    /// Deletes the copy of an object that the metadata no longer refers to. The local replica alone cannot
+    /// decide this: after a restart, its state may predate the object. So an object that the replica lacks is
+    /// also looked up in the primary region.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
         let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         if !is_recorded

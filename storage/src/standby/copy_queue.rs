@@ -92,8 +92,7 @@ impl CopyQueue {
         self.added.notify_one();
     }
 
-    /// Adds an object that a comparison has found. Waits while many objects from comparisons are not copied
-    /// yet.
+    /// Adds an object that a comparison has found. Waits while the backlog of such objects is at its limit.
     pub(super) async fn add_backlog(&self, name: ObjectName, octets: Option<u64>) {
         loop {
             let is_added = {
@@ -191,7 +190,7 @@ impl CopyQueue {
         std::mem::take(&mut self.waiting.lock().dropped)
     }
 
-    /// Returns whether a comparison is needed, since changes were missed.
+    /// Returns whether changes were missed, which makes a full comparison necessary.
     pub(super) fn has_missed_changes(&self) -> bool {
         self.waiting.lock().missed_since.is_some()
     }

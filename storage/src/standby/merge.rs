@@ -1,5 +1,5 @@
-//! Merges into this installation the mail that a former primary region accepted for an account after the
-//! regions were separated. The mail is added as new messages. The merge can be repeated, because the
+//! Merges an account's mail from a former primary region into this installation. Mail that the region
+//! accepted after the regions were separated is added as new messages. The merge can be repeated, because the
 //! transaction that adds a message also records its id.
 
 use std::collections::HashMap;
@@ -63,8 +63,8 @@ impl AccountMerge<'_> {
         Ok(count)
     }
 
-    /// Merges the mail of the account `old` of the former primary region into `account`. Returns the mailboxes that
-    /// had received messages. Quotas are ignored.
+    /// Merges the mail of the former primary region's account `old` into `account`. Returns the mailboxes
+    /// that had received messages. Quotas are ignored.
     pub async fn run(&self, old: AccountId, account: &Account) -> Result<Vec<MergedMailbox>> {
         let (mut mailboxes, mut arrivals) = (Vec::new(), None);
         for mailbox in self.former.mail.mailboxes(old).await? {
@@ -124,7 +124,7 @@ impl AccountMerge<'_> {
         Ok(arrivals)
     }
 
-    /// Returns the given messages that this installation does not have and never had.
+    /// Returns the messages in `batch` that this installation does not have and never had.
     async fn unknown<'r>(
         &self,
         batch: &'r [MessageMetadata],
@@ -278,7 +278,7 @@ async fn next_batch(
     Ok(batch)
 }
 
-/// Returns the id by which the account records the message. The id is the same no matter which node of the
+/// Returns the import id that marks the message as merged. The id is the same no matter which node of the
 /// former primary region supplies the data.
 fn merge_id(record: &MessageMetadata) -> ImportId {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 message of a former primary region");

@@ -1,4 +1,4 @@
-//! Finds the messages with bodies that are only in the primary region's bucket.
+//! Finds the messages whose bodies exist only in the primary region's bucket.
 
 use super::body_copy::is_copied;
 use crate::Result;

@@ -16,7 +16,7 @@ pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
 }
 
 /// Records that all bodies are now in the bucket with this owner. Does nothing if that is already recorded.
-/// To be called before the body store is opened.
+/// Must be called before the body store is opened.
 pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
     bodies::objects::set_owner(metadata, BucketOwnerId(owner)).await
 }

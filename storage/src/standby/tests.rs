@@ -76,7 +76,7 @@ async fn open_group(folder: &TempDir) -> (Arc<Group>, Database) {
 async fn wait_for(what: &str, is_true: impl AsyncFn() -> bool) {
     let begun = Instant::now();
     while !is_true().await {
-        assert!(begun.elapsed() < Duration::from_secs(30), "no {what}");
+        assert!(begun.elapsed() < Duration::from_secs(30), "timed out waiting for {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -219,7 +219,7 @@ async fn copy_serves_after_loss_of_primary_bucket() {
     let (_group, db) = open_group(&folder).await;
     take_over(&db, OWNER).await.expect("recorded");
     let bodies = open_bodies(&db, bucket(&folder, "north").await).await;
-    bodies.check_bucket().await.expect("the standby has marked it");
+    bodies.check_bucket().await.expect("the bucket has the standby's ownership marker");
     let mail = MailStore::new(db, bodies, MailStoreConfig::default());
     for (uid, is_there) in [(packed, true), (staged, true), (lost, false)] {
         let found: Vec<_> = mail.records(ACCOUNT, inbox, uid..=uid).try_collect().await.expect("lists");

@@ -36,7 +36,7 @@ struct Stored {
 
 impl TraceStore {
     /// Deletes the periods that exceed the age limit or the size limit of `retention`. The newest period is
-    /// never deleted.
+    /// exempt from the size limit, but not from the age limit.
     pub async fn expire(&self, retention: Retention) -> Result<ExpiredPeriods> {
         let (now, mut expired) = (self.now().await?, ExpiredPeriods::default());
         let periods = self.stored_periods().await?;

@@ -1,4 +1,5 @@
-//! Keys of the trace and the audit log. All begin with a kind and a period, so that a period can be cleared by ranges.
+//! Keys of the trace and the audit log. All begin with a kind and a period, so that range clears can delete a
+//! period.
 
 use bytes::Bytes;
 

@@ -33,7 +33,8 @@ impl TraceStore {
         Self { database, log: keys::Log::Audit }
     }
 
-    /// Adds steps in one transaction. The caller limits the batch to [`limits::TRACE_BATCH_OCTETS`].
+    /// Adds steps in one transaction. The caller limits the batch to [`limits::TRACE_BATCH_OCTETS`]. If the
+    /// steps of one message in the batch exceed [`limits::VALUE_OCTETS`], they are dropped.
     pub async fn add(&self, batch: Vec<TracedSteps>) -> Result<()> {
         let mut periods: BTreeMap<keys::Period, (Vec<Write>, usize)> = BTreeMap::new();
         for (id, traced) in merged(batch) {
@@ -85,7 +86,7 @@ impl TraceStore {
         Ok(steps)
     }
 
-    /// Returns the time on the store clock, by which old steps are deleted.
+    /// Returns the time on the store clock, which decides when old steps are deleted.
     pub async fn now(&self) -> Result<Timestamp> {
         self.database.now().await
     }

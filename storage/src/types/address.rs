@@ -20,10 +20,10 @@ pub struct DomainName(Box<str>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// Not `local-part@domain`.
-    #[error("an address is local-part@domain")]
+    #[error("an address must have the form local-part@domain")]
     NoDomain,
     /// The local part is empty, too long, or contains control characters.
-    #[error("the local part is 1 to 64 octets without control characters")]
+    #[error("the local part must be 1 to 64 octets without control characters")]
     LocalPart,
     /// Not a domain name.
     #[error("not a valid domain name")]

@@ -88,7 +88,7 @@ impl FlagMask {
     /// All flags.
     pub const ALL: Self = Self { system: SystemFlags(31), keywords: true };
 
-    /// Returns those of `flags` that are in the mask.
+    /// Returns the subset of `flags` that is in the mask.
     pub fn restrict(self, flags: &Flags) -> Flags {
         let system = flags.system.minus(flags.system.minus(self.system));
         Flags { system, keywords: if self.keywords { flags.keywords.clone() } else { BTreeSet::new() } }
@@ -109,7 +109,7 @@ pub struct Keyword(Arc<str>);
 /// Error for a text that is not a valid [`Keyword`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a keyword is 1 to {} printable ASCII characters other than ( ) {{ % * \" \\ ] and space",
+    "a keyword must be 1 to {} printable ASCII characters other than ( ) {{ % * \" \\ ] and space",
     Keyword::MAX_OCTETS
 )]
 pub struct KeywordError;

@@ -130,8 +130,8 @@ impl OperationId {
     }
 }
 
-/// Id of a queue entry, which the `250` reply contains: 44 bits of milliseconds and 36 random bits, written
-/// as 16 letters and digits (Crockford's base 32) that sort by time.
+/// Id of a queue entry, as reported in the SMTP `250` reply: 44 bits of milliseconds and 36 random bits. Its
+/// text form is 16 letters and digits (Crockford's base 32), and sorts by time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueId(pub [u8; 10]);
 
@@ -217,7 +217,7 @@ mod tests {
     fn queue_ids_round_trip_and_sort_chronologically() {
         let early = QueueId::new(Timestamp::from_millis(1_700_000_000_000));
         let late = QueueId::new(Timestamp::from_millis(1_700_000_000_001));
-        assert_eq!(early.to_string().parse::<QueueId>().expect("own text"), early);
+        assert_eq!(early.to_string().parse::<QueueId>().expect("parses"), early);
         assert_eq!(late.time(), Timestamp::from_millis(1_700_000_000_001));
         assert!(early < late && early.to_string() < late.to_string());
     }

@@ -95,7 +95,7 @@ fn recover_without_header(
 ) -> Result<Recovered> {
     let (version, name) = MAGIC.split_last().expect("not empty");
     if octets.starts_with(name) && octets.get(name.len()) != Some(version) {
-        return Err(corrupt(first_index, 0, "unknown format: another release wrote it, start that one"));
+        return Err(corrupt(first_index, 0, "unknown format: another release wrote it, start that release"));
     }
     if !is_last || was_synced(octets, 0, first_index) {
         return Err(corrupt(first_index, 0, "damaged file header"));
@@ -104,7 +104,7 @@ fn recover_without_header(
     Ok(recovered)
 }
 
-/// Returns whether a record after the damage at `damaged` states that the damaged position had been synced.
+/// Returns whether a record after the offset `damaged` states that this offset had been synced.
 /// `next` is the index of the first entry that is missing.
 fn was_synced(octets: &[u8], damaged: usize, next: u64) -> bool {
     let used = octets.iter().rposition(|octet| *octet != 0).map_or(0, |at| at + HEADER_OCTETS);

@@ -20,7 +20,7 @@ impl MailStore {
     /// reason changes. May fail with `NotFound` or `Invalid`.
     pub async fn begin_hold(&self, account: AccountId, reason: &str) -> Result<LegalHold> {
         if reason.len() > HOLD_REASON_OCTETS || reason.chars().any(char::is_control) {
-            let text = format!("a reason has at most {HOLD_REASON_OCTETS} octets and no control characters");
+            let text = format!("the reason exceeds {HOLD_REASON_OCTETS} octets or has control characters");
             return Err(Error::Invalid(text.into()));
         }
         let begin = self.inner.db.run_idempotent(async |tx: &mut Transaction| {

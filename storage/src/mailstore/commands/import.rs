@@ -18,7 +18,7 @@ use crate::{Error, Result};
 type Outcomes = Vec<Result<ImportOutcome>>;
 
 impl MailStore {
-    /// Returns for each id the content hash of its message, if the account has imported it. Accepts at most
+    /// For each id, returns the content hash of the message if the account has imported it. Accepts at most
     /// [`IMPORT_LOOKUPS`] ids at once.
     pub async fn imported(&self, account: AccountId, ids: &[ImportId]) -> Result<Vec<Option<ImportId>>> {
         if ids.len() > IMPORT_LOOKUPS {

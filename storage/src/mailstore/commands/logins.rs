@@ -33,7 +33,7 @@ pub struct RecentLogin {
 pub struct LoginHistory {
     /// Recent logins, newest first. Expired logins stay in the list until the next login is added.
     pub logins: Vec<RecentLogin>,
-    /// The [hint](crate::directory::Directory::password_hint) of the password that last logged in.
+    /// The [hint](crate::directory::Directory::password_hint) of the most recently used password.
     #[serde(default)]
     pub password_hint: Option<u8>,
 }

@@ -45,11 +45,11 @@ fn exists() -> Error {
     Error::Exists("mailbox".into())
 }
 
-/// Rejects names under which the account's user sees the mailboxes of other accounts, because a mailbox of
-/// the account itself would be hidden under such a name.
+/// Rejects names in the namespace that lists the mailboxes of other accounts. The account's own mailbox
+/// would be hidden there.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
-        true => Err(Error::Invalid("the name is that of another account's mailbox".into())),
+        true => Err(Error::Invalid("the name is reserved for mailboxes of other accounts".into())),
         false => Ok(()),
     }
 }
@@ -400,6 +400,6 @@ async fn move_subscriptions(
 
 async fn check_count(tx: &mut Transaction, account: AccountId) -> Result<()> {
     check_key_count(tx, keys::names(account), MAILBOXES_PER_ACCOUNT, "mailboxes").await?;
-    let retained = "mailboxes, with those deleted lately";
+    let retained = "mailboxes, including recently deleted ones";
     check_key_count(tx, keys::mailboxes(account), MAILBOXES_RETAINED, retained).await
 }

@@ -1,4 +1,4 @@
-//! Opens shared mailboxes for users that have their own `\Seen` flags in them.
+//! Opens shared mailboxes with per-user `\Seen` flags.
 
 use crate::kv::Transaction;
 use crate::kv::record::Record;
@@ -10,12 +10,12 @@ use crate::mailstore::{MailStore, UserView};
 use crate::types::{AccountId, MailboxKey, SystemFlag};
 use crate::{Error, Result};
 
-/// Maximum number of times that a mailbox is read if it keeps changing meanwhile.
+/// Maximum number of attempts to copy the `\Seen` flags of a mailbox that keeps changing.
 const ATTEMPTS: usize = 5;
 
 impl MailStore {
-    /// Opens a mailbox for a user with `\Seen` flags of its own. The first time, the messages that have the common flag
-    /// count as seen, so that old mail does not appear as new.
+    /// Opens a mailbox with per-user `\Seen` flags. On the user's first open, the messages that have the
+    /// common flag count as seen, so that old mail does not appear as new.
     pub async fn open_with_own_seen(&self, mailbox: MailboxKey, user: AccountId) -> Result<UserView> {
         let view = self.open(mailbox.account, mailbox.mailbox).await?;
         for attempt in 1..=ATTEMPTS {

@@ -1,5 +1,5 @@
-//! Push subscriptions: one record per account, and an index of the accounts that have any. One node, the holder of a
-//! lease, watches those accounts.
+//! Push subscriptions: one record per account, and an index of the accounts that have subscriptions. The node
+//! that holds the push lease watches the indexed accounts.
 
 use bytes::Bytes;
 use futures::future::select_all;
@@ -25,7 +25,7 @@ const INDEX: u8 = 2;
 pub struct PushSubscription {
     /// Random id.
     pub id: [u8; 16],
-    /// Credential with which the client that created the subscription was logged in.
+    /// Credential of the session that created the subscription.
     pub credential: Credential,
     /// Hash that changes when `credential` is revoked.
     pub credential_mark: [u8; 16],
@@ -125,7 +125,7 @@ impl MailStore {
     }
 
     /// Returns a future that completes when the account's subscriptions, its number of messages, the names of
-    /// its mailboxes or anything in INBOX have changed, or may have. The future uses four watches.
+    /// its mailboxes or anything in INBOX change. It may complete spuriously. It uses four watches.
     pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
         let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
         let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());

@@ -16,7 +16,7 @@ use crate::types::{AccountId, MailboxId, MailboxKey, Timestamp, Uid};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Stores a message that no listing contains, but that [`Self::record`] and [`Self::read`] find. It is
+    /// Stores an unlisted message, which [`Self::record`] and [`Self::read`] can still find. The message is
     /// kept for [`UPLOAD_RETENTION`] and up to two days longer. It does not count towards the quota; the call
     /// fails with `OverQuota` only if the account exceeds [`UPLOAD_OCTETS_PER_DAY`].
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {

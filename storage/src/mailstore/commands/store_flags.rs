@@ -47,8 +47,7 @@ pub struct StoreFlags<'a> {
     pub change: &'a FlagChange,
     /// Messages with a later MODSEQ are left unchanged.
     pub unchanged_since: Option<ModSeq>,
-    /// If set, `\Seen` changes only for this user, which has `\Seen` flags of its own in this mailbox. If
-    /// `None`, the common flag changes.
+    /// The user whose per-user `\Seen` flags are changed. If `None`, the common flag changes.
     pub own_seen: Option<AccountId>,
 }
 
@@ -82,7 +81,7 @@ impl StoredFlagChange {
     fn apply(&self, flags: &StoredFlags) -> Result<StoredFlags> {
         let new = self.merge(flags);
         match new.keywords.len() > KEYWORDS_PER_MESSAGE.max(flags.keywords.len()) {
-            true => Err(Error::TooLarge("the message has as many keywords as it may".into())),
+            true => Err(Error::TooLarge("too many keywords on the message".into())),
             false => Ok(new),
         }
     }

@@ -96,7 +96,8 @@ impl MailStore {
         }
     }
 
-    /// Works on a task, unless another node has completed it since it was listed. Returns whether it is completed.
+    /// Runs a task, unless another node has completed it in the meantime. Returns whether this call completed
+    /// the task.
     async fn work_on_item(&self, key: Bytes, now: Timestamp) -> bool {
         let done = async {
             let work = DeferredTask::decode(&key)?;

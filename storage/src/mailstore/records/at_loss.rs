@@ -1,4 +1,4 @@
-//! Records UIDNEXT of each mailbox at the recovery from a data loss. Messages that a lost node stored under
+//! Records UIDNEXT of each mailbox during recovery from a data loss. Messages that a lost node stored under
 //! higher UIDs exist nowhere else, so they can be merged later (`crate::standby::AccountMerge`).
 //!
 //! | key | value |

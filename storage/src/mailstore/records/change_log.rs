@@ -85,7 +85,7 @@ mod tests {
             let flags = |bits| StoredFlags { system: SystemFlags::from_bits(bits), ..Default::default() };
             let mut changes = Vec::new();
             states.iter().for_each(|(uid, state)| add(&mut changes, *uid, state.map(flags)));
-            let read: Vec<_> = encode(&changes).iter().flat_map(|part| decode(part).expect("own form")).collect();
+            let read: Vec<_> = encode(&changes).iter().flat_map(|part| decode(part).expect("decodes")).collect();
             prop_assert_eq!(&read, &changes);
             let uids = read.iter().flat_map(|change| change.first..=change.last);
             prop_assert_eq!(uids.collect::<Vec<_>>(), states.keys().copied().collect::<Vec<_>>());

@@ -62,7 +62,7 @@ impl KeywordTable {
         if self.keywords.len() >= KEYWORDS_PER_MAILBOX
             || self.octets() + keyword.as_str().len() >= KEYWORDS_OCTETS
         {
-            return Err(Error::TooLarge("the mailbox has as many keywords as it may".into()));
+            return Err(Error::TooLarge("too many keywords in the mailbox".into()));
         }
         let number = self.keywords.len() as u16;
         self.keywords.push(keyword.clone());
@@ -108,7 +108,7 @@ mod tests {
                 Flags { keywords: [format!("k{number}").parse().expect("atom")].into(), ..Flags::default() };
             assert_eq!(table.encode_flags(&flags).expect("fits").keywords[0], number as u16);
         }
-        assert_eq!(KeywordTable::decode(&table.encode()).expect("own form"), table);
+        assert_eq!(KeywordTable::decode(&table.encode()).expect("decodes"), table);
         let more = Flags { keywords: ["more".parse().expect("atom")].into(), ..Flags::default() };
         assert!(matches!(table.encode_flags(&more), Err(Error::TooLarge(_))));
         assert!(KeywordTable::decode(b"\x02x").is_err());

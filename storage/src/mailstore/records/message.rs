@@ -205,17 +205,17 @@ mod tests {
         #[test]
         fn message_records_round_trip(message in message(), at in any::<i64>(), moved in any::<bool>()) {
             let value = message.encode();
-            prop_assert_eq!(&StoredMessage::decode(&value).expect("own form"), &message);
-            let head = StoredMessage::decode_flags_and_modseq(&value).expect("own form");
+            prop_assert_eq!(&StoredMessage::decode(&value).expect("decodes"), &message);
+            let head = StoredMessage::decode_flags_and_modseq(&value).expect("decodes");
             prop_assert_eq!(head, (message.flags.clone(), message.modseq));
             let expunged = ExpungedMessage { at: Timestamp::from_millis(at), moved, message };
-            prop_assert_eq!(ExpungedMessage::decode(&expunged.encode()).expect("own form"), expunged);
+            prop_assert_eq!(ExpungedMessage::decode(&expunged.encode()).expect("decodes"), expunged);
         }
 
         #[test]
         fn stored_summaries_round_trip(prefix: Vec<u8>, summary: Vec<u8>) {
             let value = encode_summary(&prefix, &summary);
-            let (first, second) = decode_summary(&value).expect("own form");
+            let (first, second) = decode_summary(&value).expect("decodes");
             prop_assert_eq!((&first[..], &second[..]), (&prefix[..], &summary[..]));
         }
 

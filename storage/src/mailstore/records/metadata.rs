@@ -1,4 +1,4 @@
-//! Annotations of mailboxes (RFC 5464): texts that programs keep with a mailbox, either for one user or for
+//! Annotations of mailboxes (RFC 5464): values that clients attach to a mailbox, either for one user or for
 //! all users.
 
 use bytes::Bytes;

@@ -54,7 +54,7 @@ impl OwnSeenState {
 /// Messages of a block that have adjacent UIDs and the same state. Messages outside all runs are unseen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenRun {
-    /// Distance of the first UID from the beginning of the block.
+    /// Offset of the first UID within the block.
     first: u16,
     messages: u16,
     pub(in crate::mailstore) seen: bool,
@@ -83,7 +83,7 @@ impl SeenBlock {
             .map_or((false, 0), |run| (run.seen, run.modseq))
     }
 
-    /// Changes messages of the block. UIDs must ascend.
+    /// Applies changes, each given as (UID, seen, MODSEQ). All UIDs must belong to this block.
     pub(in crate::mailstore) fn set(&mut self, changes: impl IntoIterator<Item = (u32, bool, u64)>) {
         let mut states: Vec<_> = (0..BLOCK_UIDS).map(|at| self.of(at)).collect();
         for (uid, seen, modseq) in changes {
@@ -144,7 +144,7 @@ mod tests {
                 block.set([(uid, seen, modseq)]);
                 naive.insert(uid, (seen, modseq));
             }
-            let decoded = SeenBlock::decode(&block.encode()).expect("own form");
+            let decoded = SeenBlock::decode(&block.encode()).expect("decodes");
             for uid in 1024..2048 {
                 prop_assert_eq!(decoded.of(uid), naive.get(&uid).copied().unwrap_or_default());
             }

@@ -28,7 +28,7 @@ struct Postings {
     encoded: Vec<u8>,
     previous: u32,
     last: u32,
-    /// The sections (header, body) of the last message that contain the word.
+    /// Bit set of the sections (header, body) in which the word occurs in the message `last`.
     sections: u8,
 }
 

@@ -129,15 +129,15 @@ pub(in crate::mailstore) fn due_until(day: u32) -> KeyRange {
     KeyRange::new(of_kind(DUE).finish(), of_kind(DUE).u32(day.saturating_add(1)).finish())
 }
 
-/// `x n is_later account mailbox`: the mailbox may have documents that are not indexed. `is_later` is 0 for
-/// mailboxes with a rebuilt index, which are processed first, and 1 for mailboxes with new documents, which
-/// are indexed later.
+/// `x n is_later account mailbox`: the mailbox may have documents that are not indexed. `is_later` is 0 if
+/// the mailbox's index is being rebuilt, and 1 if the mailbox has new documents. Rebuilds are processed
+/// first.
 pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> Bytes {
     of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }
 
-/// Returns the keys of the mailboxes that may have unindexed documents. Mailboxes that are indexed later are
-/// included only if `with_later` is true.
+/// Returns the keys of the mailboxes that may have unindexed documents. Keys with `is_later` set are included
+/// only if `with_later` is true.
 pub(in crate::mailstore) fn all_documents(with_later: bool) -> KeyRange {
     match with_later {
         true => KeyRange::prefix(&of_kind(DOCUMENTS).finish()),

@@ -58,8 +58,8 @@ pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: Ma
     tx.set(records::documents(true, mailbox), Bytes::new());
 }
 
-/// Lists the mailbox as due on the day by which the text of the messages that are purged now must be removed
-/// from the index.
+/// Schedules the removal of purged messages' text from the index: the mailbox becomes due in
+/// [`INDEX_EXPUNGED_DAYS`] days. Does nothing if the mailbox has no index.
 pub(in crate::mailstore) async fn schedule_after_purge(
     tx: &mut Transaction,
     mailbox: MailboxKey,

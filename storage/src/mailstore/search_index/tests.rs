@@ -48,13 +48,13 @@ proptest! {
         for (uid, (header, body)) in (3..).step_by(2).zip(&messages) {
             builder.push(Uid::new(uid).expect("not 0"), header, body);
         }
-        let table = WordTable::decode(&Bytes::from(builder.finish())).expect("own form");
+        let table = WordTable::decode(&Bytes::from(builder.finish())).expect("decodes");
         let whole = &messages[0].1;
         let start = whole.floor_char_boundary(from.min(whole.len()));
         let own = &whole[start..whole.ceil_char_boundary((start + length).min(whole.len()))];
         for needle in [own, &other].iter().flat_map(|needle| needle.split('\n')) {
             let pattern = SearchPattern::new(needle);
-            let found = table.find(&pattern).expect("own form");
+            let found = table.find(&pattern).expect("decodes");
             for (doc, (header, body)) in messages.iter().enumerate() {
                 for (text, found) in [(header, &found.in_header), (body, &found.in_body)] {
                     let (expected, found) = (text.contains(needle), found.contains(doc));

@@ -4,8 +4,8 @@
 //! | --- | --- |
 //! | words | sorted, each followed by LF; an LF before the first |
 //! | length of each word's postings | varints |
-//! | postings | for each message with the word a varint: distance to the previous one, and the sections |
-//! | messages | varints: distance of the UID, octets of header text and of body text |
+//! | postings | one varint per message with the word: delta from the previous message, and section bits |
+//! | messages | varints: UID delta, octets of header text, octets of body text |
 //! | trailer | lengths of the above, and a version |
 
 use bytes::Bytes;

@@ -133,7 +133,7 @@ impl MailStore {
         read_parts(&mut self.inner.db.begin(), records::parts_of_mailbox(mailbox), true).await
     }
 
-    /// Returns `Unavailable` as long as a node runs a release that cannot read the index, or while bodies cannot
+    /// Returns `Unavailable` while any node runs a release that cannot read the index, or while bodies cannot
     /// be stored.
     pub fn check_index_writable(&self) -> Result<()> {
         if !self.inner.db.begin().may_write(DataFormat::SEARCH_INDEX) {

@@ -131,13 +131,13 @@ mod tests {
         let rights = |text: &str| text.parse::<Rights>().expect("valid");
         let (ann, bob) = (AccountId(1), AccountId(2));
         let mut acl = Acl::default();
-        acl.change((Grantee::Domain, false), RightsChange::Replace(rights("lrs"))).expect("room");
-        acl.change((Grantee::Account(ann), false), RightsChange::Add(rights("wi"))).expect("room");
-        acl.change((Grantee::Account(ann), true), RightsChange::Replace(rights("s"))).expect("room");
+        acl.change((Grantee::Domain, false), RightsChange::Replace(rights("lrs"))).expect("fits");
+        acl.change((Grantee::Account(ann), false), RightsChange::Add(rights("wi"))).expect("fits");
+        acl.change((Grantee::Account(ann), true), RightsChange::Replace(rights("s"))).expect("fits");
         assert_eq!(acl.rights_of(ann, true), rights("lrwi"));
         assert_eq!(acl.rights_of(ann, false), rights("wi"));
         assert_eq!((acl.rights_of(bob, true), acl.rights_of(bob, false)), (rights("lrs"), Rights::NONE));
-        acl.change((Grantee::Account(ann), false), RightsChange::Remove(rights("iw"))).expect("room");
+        acl.change((Grantee::Account(ann), false), RightsChange::Remove(rights("iw"))).expect("fits");
         assert_eq!(acl.entries().len(), 2, "an entry without rights is removed");
         let again = Acl::from(AclRecord::decode(&AclRecord::from(&acl).encode()).expect("decodes"));
         assert_eq!(again, acl);

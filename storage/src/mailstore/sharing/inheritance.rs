@@ -1,4 +1,4 @@
-//! Keeps rights as they are when mailboxes are renamed or deleted: a mailbox that would inherit from a
+//! Preserves effective rights when mailboxes are renamed or deleted: a mailbox that would inherit from a
 //! different mailbox than before gets a list of its own. Moving a mailbox must not expose it to other users.
 
 use std::collections::HashSet;
@@ -30,7 +30,8 @@ pub(in crate::mailstore) async fn keep_rights_in_rename(
     keep_rights_below(tx, domain, (mailbox.account, to), &target.acl).await
 }
 
-/// To be called before a mailbox is deleted. Removes the mailbox's access control list.
+/// Removes the mailbox's access control list, and copies it to the inferiors that inherited it. Must be
+/// called before the mailbox is deleted.
 pub(in crate::mailstore) async fn keep_rights_in_deletion(
     tx: &mut Transaction,
     domain: DomainId,

@@ -8,7 +8,7 @@ use super::run::Run;
 use crate::limits::SNAPSHOT_CHUNK_MESSAGES;
 use crate::types::{Flags, SystemFlag};
 
-/// Smaller chunks are merged with a neighbour when a snapshot is written.
+/// A chunk with fewer messages than this is merged with a neighbour when a snapshot is built.
 const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 
 /// A chunk keeps its runs if they contain at least this many messages on average. The runs then add at most

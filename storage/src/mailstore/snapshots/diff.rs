@@ -186,7 +186,7 @@ impl Snapshot {
             match met {
                 MergeItem::Shared(chunk) => writer.push_chunk(chunk),
                 MergeItem::OnlyOlder(known) => {
-                    let flags = kept.next().expect("one for each such message");
+                    let flags = kept.next().expect("one flag set per expunged message");
                     writer.push(known.uid(), known.modseq(), flags);
                 }
                 MergeItem::Both(_, new) | MergeItem::OnlyNewer(new) => {

@@ -3,7 +3,7 @@
 
 use super::flag_sets::FlagSetId;
 
-/// Messages with adjacent UIDs, equal flags, and MODSEQs at equal distances.
+/// Messages with adjacent UIDs, equal flags, and evenly spaced MODSEQs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mailstore) struct Run {
     /// UID and MODSEQ of the first message.

@@ -16,7 +16,7 @@ async fn mailstore_skips_possibly_lost_ids_once() {
     let last = house.store.create_mailbox(ACCOUNT, &named("last"), None).await.expect("creates");
     assert!(
         house.store.mailboxes(ACCOUNT).await.expect("lists").len() > SKIPPED_STEP_RECORDS,
-        "several steps"
+        "the skip must take several steps"
     );
     assert!(!house.store.has_lost_ids().await.expect("reads"));
 
@@ -24,7 +24,7 @@ async fn mailstore_skips_possibly_lost_ids_once() {
     house.store = house.other_node();
     assert!(house.store.has_lost_ids().await.expect("reads"));
     for _ in 0..2 {
-        house.store.skip_lost_ids().await.expect("passes over");
+        house.store.skip_lost_ids().await.expect("skips ids");
         assert!(!house.store.has_lost_ids().await.expect("reads"));
         let after = house.store.status(ACCOUNT, house.inbox).await.expect("exists");
         assert_eq!(after.uid_next, before.uid_next + SKIPPED_UIDS);
@@ -54,7 +54,7 @@ async fn users_keep_own_seen_marks_after_data_loss() {
     house.store.open_with_own_seen(mailbox, user).await.expect("opens");
     data_loss::record_data_loss(&house.db).await.expect("commits");
     house.store = house.other_node();
-    house.store.skip_lost_ids().await.expect("passes over");
+    house.store.skip_lost_ids().await.expect("skips ids");
     assert_eq!(house.store.unseen_by(mailbox, user).await.expect("reads"), Some(0));
 }
 
@@ -65,7 +65,7 @@ async fn clients_resync_fully_after_data_loss() {
     let known = house.store.status(ACCOUNT, house.inbox).await.expect("exists").highest_modseq;
     data_loss::record_data_loss(&house.db).await.expect("commits");
     house.store = house.other_node();
-    house.store.skip_lost_ids().await.expect("passes over");
+    house.store.skip_lost_ids().await.expect("skips ids");
     let changed = async |since: ModSeq| {
         let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot();
         view.changed_since(since).map(|message| message.uid.get()).collect::<Vec<_>>()

@@ -50,7 +50,7 @@ async fn large_mailbox_opens_from_checkpoint() {
     // result shows whether the record or the checkpoint was read.
     let key = keys::message(mailbox_key(house.inbox), 5);
     let value = house.db.begin().get(&key).await.expect("reads").expect("is there");
-    let mut message = StoredMessage::decode(&value).expect("own form");
+    let mut message = StoredMessage::decode(&value).expect("decodes");
     message.flags.system = crate::types::SystemFlags::EMPTY.with(SystemFlag::Flagged);
     house.write(key, Some(message.encode())).await;
     assert!(house.opened_cold().await.iter().all(|(_, _, flags)| *flags == Flags::default()));
@@ -165,7 +165,7 @@ async fn read_while_it_changes(house: Fixture) {
             let head = keys::outline_head(mailbox_key(house.inbox));
             while !stop.load(Ordering::Acquire) {
                 let known = house.db.begin().get(&head).await.expect("reads");
-                // Every other time there is no checkpoint, so that the message records are read too.
+                // Alternately delete and write the checkpoint, so that the message records are read too.
                 match known {
                     Some(_) => house.write(head.clone(), None).await,
                     None => house.outline(house.inbox).await,

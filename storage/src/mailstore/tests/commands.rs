@@ -217,7 +217,7 @@ async fn large_copy_becomes_visible_atomically() {
     let watched = tokio::spawn(async move {
         let mut newest = view.subscribe();
         loop {
-            newest.changed().await.expect("the view lives");
+            newest.changed().await.expect("view is open");
             let other = store.records(ACCOUNT, archive, Uid::MIN..=Uid::MAX);
             let count = other.try_collect::<Vec<_>>().await.expect("reads").len();
             // A concurrent delivery may become visible before the copy, but a partial copy is never visible.
@@ -270,7 +270,7 @@ async fn subscribers_wake_on_commit() {
     let mut newest = view.subscribe();
     let delivered = house.deliver("wake up").await;
     // The view is updated before the caller gets the result.
-    assert!(newest.has_changed().expect("the view lives"));
+    assert!(newest.has_changed().expect("view is open"));
     newest.mark_unchanged();
     assert!(view.snapshot().by_uid(delivered.uid).is_some());
 }
@@ -348,7 +348,7 @@ async fn each_message_is_recent_once() {
     let mut firsts = futures::future::join_all(claims).await;
     firsts.sort_unstable();
     assert!(firsts[0] == 1 && firsts[1..].iter().all(|first| *first == 4), "{firsts:?}");
-    assert_eq!(other.claim_recent(ACCOUNT, fixture.inbox, 3).await.expect("reads"), 4, "an older view");
+    assert_eq!(other.claim_recent(ACCOUNT, fixture.inbox, 3).await.expect("reads"), 4, "stale `uid_next`");
     fixture.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
     let claimed = one.claim_recent(ACCOUNT, fixture.archive, 2).await;
     assert!(matches!(claimed, Err(Error::NotFound(_))), "{claimed:?}");
@@ -388,7 +388,7 @@ async fn retained_file_is_read_but_not_listed() {
     let after = house.store.status(ACCOUNT, house.inbox).await.expect("reads");
     assert_eq!((after.messages, after.highest_modseq), (before.messages, before.highest_modseq));
     let next = house.append(house.inbox, 1, &Flags::default()).await;
-    assert!(!next.contains(&uid), "its UID is used up");
+    assert!(!next.contains(&uid), "the upload's UID is not reused");
     assert_eq!(house.store.copies(ACCOUNT, record.body).await.expect("reads"), []);
     house.check().await;
 }

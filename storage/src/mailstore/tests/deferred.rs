@@ -118,11 +118,11 @@ async fn damaged_record_does_not_keep_other_deleted_mail() {
     };
     house.db.run(damage).await.expect("written");
     house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert_eq!(house.keys_in(b'Y').await, 1, "the damaged one");
+    assert_eq!(house.keys_in(b'Y').await, 1, "only the damaged record remains");
     house.store.delete_account(ACCOUNT).await.expect("deletes");
     house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
     assert_eq!((house.keys_in(b'M').await, house.keys_in(b'Y').await), (0, 0));
-    assert_eq!(house.keys_in(b'R').await, 2, "the bodies of the damaged ones are unknown");
+    assert_eq!(house.keys_in(b'R').await, 2, "damaged records keep their body references");
 }
 
 /// More keys than one `clear_range` may clear.
@@ -183,7 +183,7 @@ async fn purges_do_not_delay_other_tasks() {
     while house.db.begin().get(&trim).await.expect("reads").is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert!(house.keys_in(b'Z').await > 0, "the other task did not wait for all purges");
+    assert!(house.keys_in(b'Z').await > 0, "the trim task must not wait for all purges");
     while house.keys_in(b'Z').await > 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -265,7 +265,7 @@ async fn abandoned_bulk_insert_is_rolled_back() {
 async fn mailbox_without_uids_refuses_mail_for_now() {
     let house = Fixture::new().await;
     house.set_next_uid(house.inbox, u32::MAX - 2_000).await;
-    let block = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await.expect("a smaller gap");
+    let block = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await.expect("the gap shrinks");
     house.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
     house.set_next_uid(house.inbox, u32::MAX).await;
     let refused = house.store.deliver(delivery(house.message("late", seen()).await)).await;

@@ -100,7 +100,7 @@ async fn legal_hold_stops_purge_until_it_ends() {
         assert_eq!(fixture.restorable(work).await, in_work, "after {days} days");
     }
     assert_eq!(fixture.keys_in(subspace::WORK).await, 2, "one purge for each mailbox");
-    assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 4, "not the upload");
+    assert_eq!(fixture.keys_in(subspace::EXPUNGED).await, 4, "the hold does not keep the upload");
 
     store.end_hold(ACCOUNT).await.expect("ended");
     assert_eq!(store.hold(ACCOUNT).await.expect("read"), None);

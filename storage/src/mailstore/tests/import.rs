@@ -4,7 +4,7 @@ use super::*;
 use crate::Error;
 
 fn id(text: &str) -> ImportId {
-    ImportId(*blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("32 octets hold 16"))
+    ImportId(*blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("a hash has 32 octets"))
 }
 
 async fn imported(house: &Fixture, name: &str, text: &str) -> ImportedMessage {
@@ -44,13 +44,13 @@ async fn repeated_import_stores_each_message_once() {
 async fn import_respects_quota_and_can_be_continued() {
     let house = Fixture::new().await;
     let messages = [imported(&house, "a", "0123456789").await, imported(&house, "b", "0123456789").await];
-    let size = messages[0].message.as_ref().expect("has one").size_octets();
+    let size = messages[0].message.as_ref().expect("has a text").size_octets();
     let import = async |octets| {
         let limits = Quota { account_octets: Some(octets), domain_octets: None };
         house.store.import(ACCOUNT, house.inbox, &messages, limits).await
     };
     assert!(matches!(import(size).await, Err(Error::OverQuota(_))));
-    assert_eq!(house.store.usage(ACCOUNT).await.expect("reads").messages, 0, "nothing of that transaction");
+    assert_eq!(house.store.usage(ACCOUNT).await.expect("reads").messages, 0, "the failed batch stores none");
     assert_eq!(import(size * 2).await.expect("fits").len(), 2);
     assert!(import(0).await.expect("nothing new").iter().all(Result::is_ok));
     house.check().await;

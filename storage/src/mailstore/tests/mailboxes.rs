@@ -112,7 +112,7 @@ async fn mailboxes_and_subscriptions_are_limited() {
     let there = names(&house).await.len();
     assert!(there <= MAILBOXES_PER_ACCOUNT && there + MAILBOX_NAME_LEVELS > MAILBOXES_PER_ACCOUNT, "{there}");
     for number in there..MAILBOXES_PER_ACCOUNT {
-        house.store.create_mailbox(ACCOUNT, &named(&format!("flat{number}")), None).await.expect("room");
+        house.store.create_mailbox(ACCOUNT, &named(&format!("flat{number}")), None).await.expect("fits");
     }
     let one_more = house.store.create_mailbox(ACCOUNT, &named("flat"), None).await;
     assert!(matches!(one_more, Err(Error::TooLarge(_))));
@@ -131,7 +131,7 @@ async fn mailboxes_and_subscriptions_are_limited() {
     let one_more = house.store.set_subscribed(ACCOUNT, &named("news"), true).await;
     assert!(matches!(one_more, Err(Error::TooLarge(_))));
     house.store.set_subscribed(ACCOUNT, &named("news9999"), false).await.expect("unsubscribes");
-    house.store.set_subscribed(ACCOUNT, &named("news"), true).await.expect("room again");
+    house.store.set_subscribed(ACCOUNT, &named("news"), true).await.expect("below the limit again");
 }
 
 #[tokio::test]

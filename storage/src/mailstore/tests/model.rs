@@ -220,7 +220,7 @@ impl Naive {
 
     // Returns whether the flags differ from before.
     fn change(&mut self, uid: u32, change: &FlagChange) -> bool {
-        let kept = self.messages.get_mut(&uid).expect("one of its messages");
+        let kept = self.messages.get_mut(&uid).expect("the UID exists");
         let before = kept.flags.clone();
         match change {
             FlagChange::Replace(new) => kept.flags = new.clone(),

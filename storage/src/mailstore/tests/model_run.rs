@@ -171,7 +171,7 @@ impl Run {
         let found = self.look().await;
         let (forth, back): (Vec<_>, Vec<_>) = (done.iter().collect(), done.iter().rev().collect());
         let explained = self.explains(&forth, &found) || self.explains(&back, &found);
-        assert!(explained, "{done:?}\nof {:?}\nleft {found:?}", self.naive);
+        assert!(explained, "commands: {done:?}\nbefore: {:?}\nafter: {found:?}", self.naive);
         for (before, now) in self.naive.iter().zip(&found).filter(|(_, now)| !now.is_deleted) {
             check_versions(before, now, done.len() < 2);
         }
@@ -218,7 +218,7 @@ impl Run {
             assert_eq!(
                 (flat(&view), view.uid_next),
                 (flat(&other), other.uid_next),
-                "two nodes see the same"
+                "both nodes must see the same mailbox"
             );
             for (_, held) in self.views.iter().filter(|(mailbox, _)| *mailbox == at) {
                 assert_eq!(flat(&held.refresh().await.expect("is open")), flat(&view));
@@ -302,8 +302,8 @@ fn numbers(uids: impl IntoIterator<Item = Uid>) -> Vec<u32> {
     uids.into_iter().map(Uid::get).collect()
 }
 
-/// Runs on an engine that schedules tasks by the seed, so that the same steps interleave in the same way
-/// again.
+/// Runs the steps on an engine that derives task scheduling from the seed, so that interleavings are
+/// reproducible.
 fn unsteadily(seed: u64, summary_octets: usize, steps: Vec<Step>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime").block_on(async {
@@ -332,7 +332,7 @@ fn durably(steps: Vec<Step>) {
     });
 }
 
-/// Returns the usual number of cases, unless `PROPTEST_CASES` asks for more.
+/// Returns a configuration with `usual` cases, unless `PROPTEST_CASES` overrides the number.
 fn cases(usual: u32) -> ProptestConfig {
     match std::env::var_os("PROPTEST_CASES") {
         Some(_) => ProptestConfig::default(),

@@ -9,7 +9,7 @@ use super::*;
 use crate::types::{ModSeq, SystemFlags};
 
 const USERS: [AccountId; 2] = [AccountId(8), AccountId(9)];
-/// Index of the owner's client, which follows the clients of the other users.
+/// Index of the owner's client. Lower indexes are the clients of `USERS`.
 const OWNER: usize = 2;
 
 #[derive(Debug, Clone)]
@@ -31,7 +31,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What a client has in its memory.
+/// A client's cached state of the mailbox.
 #[derive(Debug, Clone, Default)]
 struct Client {
     flags: BTreeMap<u32, SystemFlags>,

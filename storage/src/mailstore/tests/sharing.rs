@@ -65,7 +65,7 @@ async fn inferior_mailboxes_inherit_rights() {
     assert_eq!(house.seen_by(BOB).await, ["INBOX", "INBOX/a", "INBOX/a/b"]);
     house.share("INBOX/a", Grantee::Domain, "l").await;
     assert_eq!((house.rights_of(BOB, "INBOX/a/b").await, house.rights_of(EVE, "INBOX/a").await).0, "lr");
-    assert_eq!(house.rights_of(EVE, "INBOX/a").await, "", "of another domain");
+    assert_eq!(house.rights_of(EVE, "INBOX/a").await, "", "EVE is in another domain");
     house.share("INBOX", Grantee::Account(BOB), "").await;
     assert_eq!(house.seen_by(BOB).await, ["INBOX/a", "INBOX/a/b"], "the mailbox has a list of its own");
 }
@@ -133,7 +133,7 @@ async fn others_rename_only_with_rights_on_whole_tree() {
     };
     assert!(matches!(rename("INBOX/c").await, Err(Error::Denied(_))));
     house.share("INBOX/a/b", Grantee::Account(BOB), "lx").await;
-    assert!(matches!(rename("c").await, Err(Error::Denied(_))), "nothing may be created there");
+    assert!(matches!(rename("c").await, Err(Error::Denied(_))), "BOB lacks `k` at the top level");
     rename("INBOX/c").await.expect("renames");
     assert_eq!(house.rights_of(BOB, "INBOX/c/b").await, "lx");
 }
@@ -147,7 +147,7 @@ async fn deletion_removes_grants() {
         house.share(name, Grantee::Domain, "l").await;
     }
     house.store.delete_mailbox(ACCOUNT, &named("Shared")).await.expect("deletes");
-    assert_eq!(house.keys_of_sharing().await, 4, "list and revision, and two grants");
+    assert_eq!(house.keys_of_sharing().await, 4, "one list, its revision and two grants");
     house.store.delete_account(BOB).await.expect("deletes");
     house.store.run_due_tasks(Timestamp::now()).await.expect("works");
     let acl = house.store.acl(ACCOUNT, Some(&MailboxName::inbox())).await.expect("reads");
@@ -220,7 +220,7 @@ async fn messages_move_between_accounts_and_domains() {
     house.bodies.erase_domain_key(DOMAIN).await.expect("erases");
     let eve = house.store.mailbox(EVE, &MailboxName::inbox()).await.expect("exists").id;
     let record = house.store.record(EVE, eve, uid(1)).await.expect("exists");
-    assert!(house.store.read(&record).await.is_ok(), "sealed with the key of the other domain");
+    assert!(house.store.read(&record).await.is_ok(), "the copy uses the target domain's key");
     let octets = async |account| house.store.usage(account).await.expect("reads").octets;
     let in_domain = octets(ACCOUNT).await + octets(BOB).await;
     assert_eq!(house.store.domain_usage(DOMAIN).await.expect("reads"), in_domain);

@@ -89,14 +89,14 @@ async fn mailboxes(house: Fixture, engine: &FaultyEngine) {
     for round in 0..4 {
         let [made, renamed, kept] =
             ["made", "renamed", "kept"].map(|name| named(&format!("{name}/in round {round}")));
-        let created = store.create_mailbox(ACCOUNT, &made, None).await.expect("was not there");
+        let created = store.create_mailbox(ACCOUNT, &made, None).await.expect("creates");
         store.rename_mailbox(ACCOUNT, &made, &renamed).await.expect("is there");
         assert_eq!(store.mailbox(ACCOUNT, &renamed).await.expect("was renamed").id, created.id);
         let view = store.open(ACCOUNT, created.id).await.expect("opens");
         store.delete_mailbox(ACCOUNT, &renamed).await.expect("is there");
         assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
-        store.set_subscribed(ACCOUNT, &kept, true).await.expect("may be subscribed");
-        let inbox = store.mailbox(ACCOUNT, &MailboxName::inbox()).await.expect("always there").id;
+        store.set_subscribed(ACCOUNT, &kept, true).await.expect("subscribes");
+        let inbox = store.mailbox(ACCOUNT, &MailboxName::inbox()).await.expect("INBOX exists").id;
         store.rename_mailbox(ACCOUNT, &MailboxName::inbox(), &kept).await.expect("is there");
         let kept = store.mailbox(ACCOUNT, &kept).await.expect("was renamed");
         assert_eq!((kept.id, kept.subscribed), (inbox, true));
@@ -137,7 +137,7 @@ async fn delivery_succeeds_after_repeated_unknown_commits() {
         let message = house.message(&format!("after {lost} lost, each away {away}"), seen()).await;
         let lost = std::iter::repeat_n(CommitFault::Unknown { done: false }, lost);
         engine.script_commits(lost.chain([CommitFault::Unknown { done: true }]), away);
-        let delivered = house.store.deliver(delivery(message)).await.expect("is answered");
+        let delivered = house.store.deliver(delivery(message)).await.expect("delivers");
         assert_eq!((delivered.uid.get(), engine.ends_left()), (number, 0));
         assert_eq!(view.refresh().await.expect("is open").len(), number);
     }

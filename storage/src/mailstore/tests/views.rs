@@ -49,7 +49,7 @@ async fn subscribers_receive_commits_of_other_nodes() {
         let before = *told.borrow_and_update();
         let message = house.message("from the other node", Flags::default()).await;
         other.append(ACCOUNT, house.inbox, vec![message], Quota::default()).await.expect("appends");
-        tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("is told").expect("lives");
+        tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
         assert!(*told.borrow() > before);
         assert_eq!(*told.borrow(), view.snapshot().highest_modseq.0);
     }
@@ -62,7 +62,7 @@ async fn subscribers_receive_commits_of_other_nodes() {
     told.borrow_and_update();
     let message = house.message("once more", Flags::default()).await;
     other.append(ACCOUNT, house.inbox, vec![message], Quota::default()).await.expect("appends");
-    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("is told").expect("lives");
+    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
     assert_eq!(view.snapshot().len(), 3);
 }
 
@@ -74,7 +74,7 @@ async fn subscribers_notice_mailbox_deletion_by_other_node() {
     let mut told = view.subscribe();
     told.borrow_and_update();
     other.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
-    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("is told").expect("lives");
+    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
     assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
 }
 
@@ -88,7 +88,7 @@ async fn view_ends_when_other_node_renames_inbox() {
     let mut told = view.subscribe();
     told.borrow_and_update();
     other.rename_mailbox(ACCOUNT, &MailboxName::inbox(), &named("Old")).await.expect("renames");
-    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("is told").expect("lives");
+    tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
     assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
     for name in [MailboxName::inbox(), named("Old")] {
         let mailbox = house.store.mailbox(ACCOUNT, &name).await.expect("is there");

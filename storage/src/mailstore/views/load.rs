@@ -156,7 +156,7 @@ impl SnapshotLoader {
     }
 }
 
-/// Returns the changes after the first MODSEQ up to the second. `None` if the change log does not reach back
+/// Returns the changes after `known`, up to and including `until`. `None` if the log does not reach back
 /// that far, or has more than `most` entries or too many octets in that range.
 pub(in crate::mailstore) async fn read_changes(
     tx: &mut Transaction,

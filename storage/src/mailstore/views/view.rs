@@ -34,7 +34,7 @@ pub struct View {
     stale: AtomicBool,
     invalidated: AtomicBool,
     catching_up: tokio::sync::Mutex<()>,
-    // Whether no other node commits to the store.
+    // True if only this node commits to the store.
     pub(super) single_node: bool,
     // Whether a task watches for commits of other nodes.
     pub(super) follows_others: AtomicBool,
@@ -50,7 +50,7 @@ impl std::fmt::Debug for View {
 }
 
 impl View {
-    /// Creates a view without content. Deltas wait until [`Self::catch_up`] has read the mailbox.
+    /// Creates an empty view. Deltas are queued until [`Self::catch_up`] has read the mailbox.
     pub(in crate::mailstore) fn new(db: Database, mailbox: MailboxKey, single_node: bool) -> Self {
         Self {
             db,

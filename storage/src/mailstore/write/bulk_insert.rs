@@ -80,7 +80,7 @@ impl BulkInsert {
         })
     }
 
-    /// Counts the messages of a committed batch.
+    /// Adds the messages of a committed batch to the bulk insert's counters and changes.
     pub(in crate::mailstore) fn add_committed(&mut self, batch: BulkInsertBatch) {
         for (flags, size_octets) in batch.added {
             self.counters.add(flags.system, size_octets);

@@ -77,10 +77,10 @@ impl MailStore {
         T: Send,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
     {
-        // Holds the result of the last run. Suppose that a later run finds that an earlier run was committed.
-        // The runs in between read the same state as the committed one (which is why they conflicted with its
-        // writes), so their result is the same. This holds only if the closure takes nothing from clocks or
-        // random numbers.
+        // Holds the result of the last attempt. A retry may find that an earlier attempt was committed. Any
+        // attempts in between read the same state as the committed one (which is why they conflicted with its
+        // writes), so they had the same result. This is true only if the closure uses no clocks or random
+        // numbers.
         let last = Mutex::new(None);
         let once = async |tx: &mut Transaction| {
             let result = body.call(tx).await?;

@@ -78,7 +78,7 @@ impl KeywordTableEdit {
     }
 }
 
-/// A mailbox that a transaction is changing. The counters are read with a read conflict, which serializes the
+/// A mailbox that a transaction is changing. Reading the counters adds a read conflict, which serializes the
 /// commits of a mailbox; all other keys of the mailbox can therefore use snapshot reads.
 pub(in crate::mailstore) struct MailboxEdit {
     pub(in crate::mailstore) mailbox: MailboxKey,
@@ -267,7 +267,8 @@ impl MailboxEdit {
 }
 
 impl MailboxEdit {
-    // Schedules a check of the change log and the checkpoint, at regular intervals.
+    // Schedules the background work that this commit makes due: periodic checks of the change log and the
+    // checkpoint, renumbering, and indexing.
     fn schedule_tasks(&self, tx: &mut Transaction) {
         let mailbox = self.mailbox;
         let passes = |commits| self.modseq.0 / commits != self.before.highest_modseq.0 / commits;

@@ -105,7 +105,7 @@ impl<'a> MessageCursor<'a> {
     }
 }
 
-/// Reads the encoded summaries of existing messages in order of UID, until their total size exceeds
+/// Reads the encoded summaries of existing messages in order of UID, until their total size reaches
 /// `most_octets`.
 pub(in crate::mailstore) async fn read_summaries(
     tx: &mut Transaction,
@@ -137,7 +137,7 @@ pub(in crate::mailstore) async fn read_summaries(
         while next <= last && octets < most_octets {
             let Some((key, value)) = pairs.next().await? else { break };
             let uid = keys::uid_of(&key)?.get();
-            // Every message has a summary. If a summary is missing nevertheless, an empty summary takes its
+            // Every message should have a summary. If one is missing, an empty summary takes its
             // place, so that the other summaries still line up with their messages.
             (next..uid).for_each(|_| summaries.push(encode_summary(&[], &[])));
             octets += value.len();

@@ -50,8 +50,8 @@ impl Group {
         *since = is_silent.then(|| since.unwrap_or_else(Instant::now));
     }
 
-    /// Returns for how long this node's disk has confirmed no writes although the log has new entries; zero
-    /// if the disk works. A node with an unresponsive disk cannot be relied on, even if some of its commits
+    /// Returns how long this node's disk has been stalled with log entries pending; zero if the disk
+    /// works. A node with an unresponsive disk cannot be relied on, even if some of its commits
     /// reach another leader.
     pub fn disk_silence(&self) -> Duration {
         self.disk_silent_since.lock().map_or(Duration::ZERO, |since| since.elapsed())

@@ -48,7 +48,7 @@ impl Group {
         (metrics.current_leader == Some(node.0)).then_some(metrics.vote)
     }
 
-    /// Returns this voter's rank among the voters other than `node`. The rank staggers their pre-votes.
+    /// Returns this voter's rank among the voters other than `node`. Pre-votes are staggered by rank.
     fn election_rank(&self, node: NodeId) -> u32 {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

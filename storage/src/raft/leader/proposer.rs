@@ -1,7 +1,7 @@
 //! The leader's commit thread. Checks waiting transactions for conflicts, including conflicts with
-//! transactions in flight, and proposes the writes of the conflict-free transactions as one entry, with at
-//! most two entries in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`,
-//! and callers go to the leader.
+//! transactions in flight. Proposes the writes of the conflict-free transactions as one entry. At most two
+//! entries are in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`, and
+//! callers go to the leader.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;

@@ -65,9 +65,9 @@ impl Group {
         self.run_on_leader(AdminCommand::Remove(node.0)).await
     }
 
-    /// Makes `new` a voter and removes the voter `old`, in one change, so that there is no intermediate set
-    /// of voters whose majority has to wait for `old`. Only the leader can do this: `Unavailable` on other
-    /// members, and also while `new` is still catching up.
+    /// Makes `new` a voter and removes the voter `old`. This is a single change, so no intermediate set of
+    /// voters needs `old` for its majority. Only the leader can do this: `Unavailable` on other members, and
+    /// also while `new` is still catching up.
     pub async fn replace_voter(&self, old: NodeId, new: NodeId) -> Result<()> {
         let replaced = async {
             self.catch_up(new.0).await?;
@@ -96,7 +96,7 @@ impl Group {
         self.as_leader(demoted.await)
     }
 
-    /// Returns whether only the first of the two steps of a change of voters is done (joint consensus). Until
+    /// Returns whether the group is in joint consensus, between the two steps of a change of voters. Until
     /// the second step, commits also need a majority of the old voters. The group stays in this state if the
     /// leader stops between the steps.
     pub fn has_unfinished_change(&self) -> bool {
@@ -386,8 +386,8 @@ impl Group {
         self.has_answered(node, self.config.timing.election_max)
     }
 
-    /// Waits until this node is the leader but gets no responses from a majority, in which case its proposals
-    /// cannot finish.
+    /// Completes once this node is a leader that has lost its quorum. Its proposals cannot finish in that
+    /// state.
     pub(in crate::raft) async fn wait_majority_lost(&self) {
         loop {
             let voters: Vec<u64> =

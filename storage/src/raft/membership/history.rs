@@ -58,9 +58,9 @@ impl MemberHistory {
         self.members = StoredMembers::new(Some(id), members);
     }
 
-    /// Checks that the folder may be a member under this id. `Exists` if another folder has or had the id,
-    /// unless this folder has replaced that other folder. The exception is needed because a lagging member
-    /// first learns of the replacement from the new folder itself.
+    /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if another
+    /// folder has or had the id, unless this folder has replaced it. The exception is needed because a
+    /// lagging member first learns of the replacement from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {

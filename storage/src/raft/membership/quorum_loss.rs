@@ -38,8 +38,8 @@ pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
 
 /// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, which proves that
 /// the caller has seen what may be lost. The other voters must never start again with their folders, since
-/// they would form a second group. Voters and learners alike are removed and cannot return with their
-/// folders; they rejoin with an empty folder under a new id. The group must be closed on this node.
+/// they would form a second group. All other voters and learners are removed; they can rejoin only with an
+/// empty folder under a new id. The group must be closed on this node.
 pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {
     let mut closed = OfflineGroup::open(config).await?;
     let kept = closed.force_single_voter(config.node, accepted).await;

@@ -1,5 +1,5 @@
-//! Reads the data with which a node would continue as the only survivor, so that an operator can see what
-//! would be lost before accepting it.
+//! Reads the data that a node would keep as the only survivor, so that an operator can assess the data loss
+//! before accepting it.
 
 use std::sync::Arc;
 

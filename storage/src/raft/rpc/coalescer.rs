@@ -33,7 +33,7 @@ impl<T: Clone + Send + 'static> Coalescer<T> {
             let mut asking = self.0.lock();
             match &mut *asking {
                 Some(waiting) if waiting.len() >= limits::QUEUED_READS => {
-                    return Err(Error::Overloaded("too many reads wait for the leader".into()));
+                    return Err(Error::Overloaded("too many reads are waiting for the leader".into()));
                 }
                 Some(waiting) => {
                     waiting.push(answer);

@@ -106,8 +106,7 @@ pub(in crate::raft) enum Response {
     /// The node is not the leader, or not ready to lead, so nothing was changed. Contains the leader's id, if
     /// known.
     NotLeader(Option<u64>),
-    /// The request names an incarnation other than that of the receiver's folder, or comes from an unexpected
-    /// incarnation.
+    /// The request was rejected because the sender's or the receiver's incarnation is not the expected one.
     Stranger(()),
     Failed(Error),
 }

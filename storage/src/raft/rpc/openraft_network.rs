@@ -65,7 +65,7 @@ impl Peer {
     ) -> Result<Response, RPCError<Types>> {
         match self.exchange.call(self.to, &call, patience).await {
             Ok(Response::Stranger(())) => {
-                let text = format!("node {} has another folder than the group's member", self.to.node);
+                let text = format!("node {} rejected the request: incarnation mismatch", self.to.node);
                 Err(unreachable(text))
             }
             Ok(answer) => Ok(answer),

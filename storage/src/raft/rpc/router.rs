@@ -14,7 +14,7 @@ use super::transport::{CallError, CallTimeouts, NodeId};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// For this long after a failure, a voter is tried only after all other voters.
+/// How long a voter that has failed is tried only after all other voters.
 const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 
 /// This node's own replica, as the router uses it.
@@ -207,7 +207,7 @@ impl Router {
         }
     }
 
-    /// Returns the next voter to call. Every second attempt ignores the known leader, which may be long gone.
+    /// Returns the next voter to call. Every second attempt ignores the cached leader, which may be stale.
     fn voter(&self, turn: usize, asked: &mut Vec<NodeId>, is_leader_meant: bool) -> Option<NodeId> {
         let leader = self.likely_leader().filter(|_| is_leader_meant && turn.is_multiple_of(2));
         leader.or_else(|| self.known.lock().next(self.exchange.node, asked))

@@ -200,7 +200,7 @@ impl Group {
             Request::ReadVersion(()) | Request::Get(_) | Request::Range(_) | Request::Watch(_)
                 if !self.is_serving() || self.is_closed.load(Ordering::Acquire) =>
             {
-                Response::Failed(Error::Unavailable("this replica does not serve".into()))
+                Response::Failed(Error::Unavailable("this replica is not serving requests".into()))
             }
             Request::ReadVersion(()) => answer(here(self.read_version_local().await), Response::Version),
             Request::Get(Get { key, .. }) | Request::Watch(Get { key, .. }) if check_key(&key).is_err() => {
@@ -262,8 +262,7 @@ impl Group {
     }
 }
 
-/// Converts `None`, which means that this voter lags, into `Unavailable`, so that the caller tries another
-/// voter.
+/// Converts `None` (this voter lags) into `Unavailable`, so that the caller tries another voter.
 fn here<T>(outcome: Result<Option<T>>) -> Result<T> {
     outcome?.ok_or_else(|| Error::Unavailable("this voter lags behind the group".into()))
 }

@@ -1,5 +1,4 @@
-//! Receives a snapshot part by part. A part that is being stored is stored completely even if its sender
-//! stops waiting.
+//! Receives a snapshot part by part. Storing a part runs to completion even if its sender stops waiting.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -101,7 +100,7 @@ impl PartHandler {
                 true => PartialSnapshot::take(before, part, || (tree, path.clone()), trees.memtable_octets),
                 false => {
                     drop(before);
-                    Err(Error::DiskFull("no space for a snapshot beside the current state".into()))
+                    Err(Error::DiskFull("no space for a snapshot next to the current state".into()))
                 }
             };
             if taken.is_err() {

@@ -1,6 +1,6 @@
-//! Tracks members that receive a snapshot or catch up after one, so that the log entries that such a member
-//! needs next are kept as long as the member responds. Otherwise, if the log were purged faster than a
-//! snapshot can be sent, the group would send snapshots forever.
+//! Tracks members that are receiving a snapshot or catching up after one. As long as such a member responds,
+//! the log entries that it needs next are kept. Without this, the group would send snapshots forever if the
+//! log were purged faster than a snapshot can be sent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -127,10 +127,10 @@ mod tests {
         transfer.complete();
         drop(transfer);
         let later = now + limits::SNAPSHOT_TIMEOUT / 2;
-        assert_eq!(sending.purge_limit(50, later, |_| Some(30)), 30, "it catches up");
+        assert_eq!(sending.purge_limit(50, later, |_| Some(30)), 30, "node 3 is catching up");
         let much_later = later + limits::SNAPSHOT_TIMEOUT;
         assert_eq!(sending.purge_limit(50, much_later, |_| Some(30)), 30);
-        assert_eq!(sending.purge_limit(60, much_later, |_| Some(60)), 60, "it has caught up");
+        assert_eq!(sending.purge_limit(60, much_later, |_| Some(60)), 60, "node 3 has caught up");
         assert_eq!(sending.purge_limit(90, much_later, |_| Some(60)), 90);
         let _silent = sending.begin(3, 10);
         let for_long = Instant::now() + limits::SNAPSHOT_TIMEOUT * 2;

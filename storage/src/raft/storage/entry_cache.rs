@@ -26,7 +26,7 @@ impl EntryCache {
         }
     }
 
-    /// Keeps only the entries for which `keeps` accepts the index.
+    /// Keeps only the entries whose index in the write-ahead log satisfies `keeps`.
     pub(in crate::raft) fn retain(&mut self, keeps: impl Fn(u64) -> bool) {
         self.entries.retain(|entry| keeps(wal_index(&entry.log_id)));
         self.octets = self.entries.iter().map(octets_of).sum();

@@ -6,7 +6,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::{Error, Result};
 
-/// Guards a folder.
+/// Counts the tasks that are changing a folder, and rejects new ones once it is closed.
 #[derive(Default)]
 pub(in crate::raft) struct Gate {
     state: Mutex<Passed>,
@@ -67,7 +67,7 @@ mod tests {
         let closing = gate.clone();
         let thread = std::thread::spawn(move || {
             closing.close();
-            ended.send(()).expect("is heard");
+            ended.send(()).expect("sends");
         });
         while !gate.is_closed() {
             std::thread::yield_now();

@@ -240,7 +240,7 @@ mod tests {
         drop(open(&disk));
         let newer = half(&[&[FORMAT + 1][..], b"content"].concat());
         disk.damage(|files| files[0] = [&newer[..], &newer[..]].concat());
-        let Err(Error::Corrupt(told)) = open_any(&disk) else { panic!("another format") };
+        let Err(Error::Corrupt(told)) = open_any(&disk) else { panic!("expected `Corrupt`") };
         assert!(told.contains("another release"), "{told}");
     }
 

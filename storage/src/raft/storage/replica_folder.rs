@@ -30,8 +30,8 @@ const GENERATION: &str = "generation";
 pub struct ReplicaFolder(PathBuf);
 
 impl ReplicaFolder {
-    /// A generation that always counts as current, until the next generation is written. It marks an empty
-    /// replica, or a replica with which an operator has decided to continue.
+    /// A special generation that counts as current until the next generation is written. It marks an empty
+    /// replica, or a replica that an operator has chosen to keep using.
     pub const CURRENT: u64 = u64::MAX;
 
     /// Returns the folder of this group.

@@ -188,9 +188,9 @@ impl StateMachine {
             }
             EntryPayload::Normal(proposal) => {
                 let (term, batch) = proposal.parts()?;
-                // Skip an entry that was appended in a different term than the one in which its conflicts
-                // were checked, because it may follow writes that conflict with it. Every member sees the
-                // same two terms and does the same.
+                // Skip an entry whose conflicts were checked in one term but that was appended in another,
+                // because it may follow conflicting writes. Every member sees the same two terms and makes
+                // the same decision.
                 if term == id.leader_id.term {
                     self.apply_batch(id, batch).await?;
                     ApplyOutcome::Applied
@@ -319,8 +319,8 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-/// Returns the metadata of the current state. It builds nothing, because the tree itself serves as the
-/// snapshot.
+/// Snapshot builder that only returns the metadata of the current state, because the tree itself serves as
+/// the snapshot.
 pub(in crate::raft) struct NoopSnapshotBuilder(SnapshotMetaOf<Types>);
 
 impl RaftSnapshotBuilder<Types> for NoopSnapshotBuilder {

@@ -215,7 +215,7 @@ proptest! {
     fn raft_calls_round_trip(group in "[a-z]{1,8}", to: u64, from: u64, call in call()) {
         let envelope = GroupRequest { group, to, from, call };
         let octets = envelope.encode();
-        let read = GroupRequest::decode(&octets).expect("own octets");
+        let read = GroupRequest::decode(&octets).expect("decodes");
         prop_assert_eq!(read.encode(), octets.clone());
         prop_assert_eq!(format!("{read:?}"), format!("{envelope:?}"));
         for length in 0..octets.len() {
@@ -226,7 +226,7 @@ proptest! {
     #[test]
     fn raft_replies_round_trip(answer in answer()) {
         let octets = answer.encode();
-        let read = Response::decode(&octets).expect("own octets");
+        let read = Response::decode(&octets).expect("decodes");
         prop_assert_eq!(read.encode(), octets);
     }
 
@@ -244,7 +244,7 @@ proptest! {
     fn raft_membership_round_trips(members in members(), at in place()) {
         let known = members.nodes().map(|(node, voter)| (*node, voter.incarnation)).collect();
         let roster = MemberHistory { members: StoredMembership::new(at, members), known };
-        prop_assert_eq!(MemberHistory::decode(&roster.encode()).expect("own octets"), roster);
+        prop_assert_eq!(MemberHistory::decode(&roster.encode()).expect("decodes"), roster);
     }
 }
 

@@ -142,9 +142,9 @@ async fn step_aside_and_come_back(befall: Trouble, told: &str, seed: u64) {
         while group.status().role != Role::Stopped {
             count_surely(&all.cluster.database(other), number).await;
             number += 1;
-            assert!(begun.elapsed() < PATIENCE, "waited for too long");
+            assert!(begun.elapsed() < PATIENCE, "timed out");
         }
-        let trouble = group.status().stopped_reason.expect("says why");
+        let trouble = group.status().stopped_reason.expect("has a reason");
         assert!(trouble.contains(told), "seed {seed}: {trouble}");
         // This result depends on the free space of the real disk, which holds the trees.
         assert_eq!(group.can_reopen(), told == "no room", "{trouble}");
@@ -214,7 +214,7 @@ async fn node_with_emptied_folder_cannot_vote() {
     // Disconnect one of the two remaining voters. The node with the emptied folder must not form a majority
     // with the other remaining voter.
     let leader = cluster.leader().await;
-    let third = *cluster.others(leader).iter().find(|node| **node != lost).expect("three");
+    let third = *cluster.others(leader).iter().find(|node| **node != lost).expect("a third");
     cluster.net.cut_off(third, &[leader, lost]);
     let outcome = count_once(&cluster.database(leader), 3).await;
     assert!(outcome.as_ref().is_err_and(Error::is_temporary), "{outcome:?}");
@@ -274,8 +274,8 @@ async fn watch_ends_when_voter_stops() {
     count_surely(&all.cluster.database(all.cluster.leader().await), 1).await;
     let group = &all.cluster.groups[&troubled];
     wait_until(|| group.status().role == Role::Stopped).await;
-    tokio::time::timeout(PATIENCE, watch).await.expect("in time").expect("joins").expect("ends");
-    assert!(matches!(group.replica_info(), Err(Error::Unavailable(_))), "it accepts no snapshot");
+    tokio::time::timeout(PATIENCE, watch).await.expect("timed out").expect("joins").expect("ends");
+    assert!(matches!(group.replica_info(), Err(Error::Unavailable(_))), "a stopped voter takes no snapshot");
 }
 
 #[tokio::test(flavor = "multi_thread")]

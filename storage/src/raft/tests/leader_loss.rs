@@ -42,7 +42,7 @@ async fn leader_reachable_by_majority_stays_leader() {
     let alone = cluster.groups[&cluster.follower().await].clone();
     let asks_thrice = wait_until(|| cluster.net.pre_votes() >= 3);
     tokio::select! {
-        () = alone.misses(leader) => panic!("another leads"),
+        () = alone.misses(leader) => panic!("the leader was replaced"),
         () = asks_thrice => {}
     }
     count_surely(&cluster.database(leader), 2).await;

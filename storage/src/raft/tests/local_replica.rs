@@ -37,7 +37,7 @@ async fn fill(cluster: &Cluster) {
 async fn learner_replica_is_readable_without_voters() {
     let mut cluster = Cluster::of(3, 1).await;
     let learner = cluster.learner().await;
-    let copy = learner.local_replica().expect("a member's");
+    let copy = learner.local_replica().expect("a member has a replica");
     fill(&cluster).await;
     let voters = [NodeId(1), NodeId(2), NodeId(3)];
     voters.iter().for_each(|voter| cluster.kill(*voter));
@@ -60,7 +60,7 @@ async fn learner_replica_is_readable_without_voters() {
     count_surely(&here, 20).await;
     let begun = Instant::now();
     while count_in(copy.as_ref()).await < 21 {
-        assert!(begun.elapsed() < PATIENCE, "it catches up");
+        assert!(begun.elapsed() < PATIENCE, "the learner did not catch up");
         tokio::time::sleep(STEP).await;
     }
 }
@@ -77,7 +77,7 @@ async fn persisted_replica_survives_restart_without_voters() {
     (1..=4).for_each(|node| cluster.kill(NodeId(node)));
     let learner = cluster.open(NodeId(4)).await.expect("opens");
     assert!(learner.wait_readable().await);
-    let copy = learner.local_replica().expect("a member's");
+    let copy = learner.local_replica().expect("a member has a replica");
     assert_eq!(count_in(copy.as_ref()).await, 20);
 }
 
@@ -86,7 +86,7 @@ async fn node_with_empty_disk_offers_no_replica() {
     let mut cluster = Cluster::of(3, 2).await;
     fill(&cluster).await;
     let lost = cluster.follower().await;
-    let copy = cluster.groups[&lost].local_replica().expect("a member's");
+    let copy = cluster.groups[&lost].local_replica().expect("a member has a replica");
     cluster.groups[&lost].close().await;
     assert!(cluster.groups[&lost].local_replica().is_none());
     assert!(matches!(copy.get(b"count").await, Err(Error::Closed)));
@@ -95,7 +95,7 @@ async fn node_with_empty_disk_offers_no_replica() {
     let path = cluster.config(lost).path;
     std::fs::remove_dir_all(path).expect("removed");
     let empty = cluster.open(lost).await.expect("opens");
-    assert!(empty.local_replica().is_none(), "no member yet");
+    assert!(empty.local_replica().is_none(), "the node is not a member yet");
     wait_until(|| empty.status().stopped_reason.is_some()).await;
-    assert!(empty.local_replica().is_none(), "another folder is the member");
+    assert!(empty.local_replica().is_none(), "the group knows the node's lost folder");
 }

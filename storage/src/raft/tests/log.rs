@@ -41,7 +41,7 @@ async fn start(disk: &SimulatedDisk, received: LogId) -> LogStore {
     let (purged, last) = ends(&mut store).await;
     assert!(purged <= last, "inverted: {purged:?} and {last:?}");
     if last < Some(received) {
-        assert!(last.is_none_or(|last| last.index < received.index), "{last:?} is no entry");
+        assert!(last.is_none_or(|last| last.index < received.index), "wrong term in {last:?}");
         store.purge(received).await.expect("continues after the snapshot");
     }
     store
@@ -79,7 +79,7 @@ async fn restart_completes_interrupted_snapshot_installation() {
         let mut steps = 0;
         while !crash_while_told(reached, steps).await {
             steps += 1;
-            assert!(steps < 1000, "it never ends");
+            assert!(steps < 1000, "the log reset never finishes");
         }
         assert!(steps > 3, "log of {reached}: {steps} steps");
     }

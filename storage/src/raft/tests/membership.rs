@@ -72,7 +72,7 @@ async fn lost_voter_is_replaced_in_one_change() {
     until_done(async || group.demote(NodeId(4)).await).await;
     let status = group.status();
     assert!(status.members.iter().any(|member| member.node == NodeId(4) && !member.is_voter), "{status:?}");
-    assert!(cluster.groups[&other].replace_voter(leader, NodeId(4)).await.is_err(), "it does not lead");
+    assert!(cluster.groups[&other].replace_voter(leader, NodeId(4)).await.is_err(), "not the leader");
 }
 
 /// The leader can stop between the two steps of a change.
@@ -133,19 +133,19 @@ async fn cancelled_membership_change_still_completes() {
         std::future::ready(outcome)
     };
     let one_more_try = async || {
-        let more = tokio::time::timeout(PATIENCE, tried.acquire()).await.expect("it continues");
+        let more = tokio::time::timeout(PATIENCE, tried.acquire()).await.expect("change is retried");
         more.expect("never closed").forget();
     };
     let asking = group.clone();
     let caller = tokio::spawn(async move { asking.change_members(change).await.is_ok() });
     one_more_try().await;
     caller.abort();
-    assert!(caller.await.expect_err("it was aborted").is_cancelled());
+    assert!(caller.await.expect_err("the caller was aborted").is_cancelled());
     tried.forget_permits(tried.available_permits());
     one_more_try().await;
-    assert!(group.membership_lock.try_lock().is_err(), "it holds the lock");
+    assert!(group.membership_lock.try_lock().is_err(), "the change must hold the lock");
     is_over.store(true, Ordering::SeqCst);
-    drop(tokio::time::timeout(PATIENCE, group.membership_lock.lock()).await.expect("it releases the lock"));
+    drop(tokio::time::timeout(PATIENCE, group.membership_lock.lock()).await.expect("lock is released"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

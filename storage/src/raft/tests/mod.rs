@@ -123,7 +123,7 @@ impl Cluster {
             leader.is_some()
         })
         .await;
-        leader.expect("there is one")
+        leader.expect("a leader was found")
     }
 
     /// Adds a node as a learner.
@@ -189,7 +189,7 @@ const STEP: Duration = Duration::from_millis(5);
 async fn wait_until(mut condition: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !condition() {
-        assert!(begun.elapsed() < PATIENCE, "waited for too long");
+        assert!(begun.elapsed() < PATIENCE, "timed out");
         tokio::time::sleep(STEP).await;
     }
 }
@@ -227,7 +227,7 @@ async fn count_surely(database: &Database, number: u64) {
     let begun = Instant::now();
     while let Err(error) = count_once(database, number).await {
         assert!(error.is_temporary(), "{error}");
-        assert!(begun.elapsed() < PATIENCE, "waited for too long: {error}");
+        assert!(begun.elapsed() < PATIENCE, "timed out: {error}");
     }
 }
 
@@ -257,7 +257,7 @@ async fn killed_leader_loses_no_acknowledged_commits() {
     let begun = Instant::now();
     count_surely(&cluster.database(survivor), 20).await;
     let cost = begun.elapsed();
-    assert!(cost < Duration::from_secs(5), "a killed leader cost {cost:?}");
+    assert!(cost < Duration::from_secs(5), "failover took {cost:?}");
     assert_eq!(counted(&cluster.database(survivor)).await, 21);
     cluster.open(killed).await.expect("opens");
     assert_eq!(counted(&cluster.database(killed)).await, 21);

@@ -103,7 +103,7 @@ async fn stalled_voter_delays_clients_only_once() {
     reader.read_version().await.expect("another voter answers");
     let begun = Instant::now();
     for _ in 0..10 {
-        reader.read_version().await.expect("it is remembered");
+        reader.read_version().await.expect("the stalled voter is skipped");
     }
     assert!(begun.elapsed() < limits::CALL_TIMEOUT, "{:?}", begun.elapsed());
     let writer = RemoteEngine::new("mail", NodeId(100), voters, cluster.net.of(NodeId(100)), cluster.life);
@@ -128,9 +128,9 @@ async fn lagging_voter_reads_from_others() {
     let group = &cluster.groups[&behind];
     for _ in 0..2 {
         let read = cluster.database(behind).run(async |tx| tx.get(b"count").await).await;
-        let found = read.expect("the others know").expect("there");
+        let found = read.expect("other voters serve the read").expect("the key exists");
         assert_eq!(u64::from_le_bytes(found[..].try_into().expect("eight octets")), 2);
-        assert!(group.lags(), "it is remembered");
+        assert!(group.lags(), "the voter must remember that it lags");
     }
     cluster.net.stall_log(None);
     wait_until(|| !group.lags()).await;
@@ -144,7 +144,7 @@ async fn cancelled_close_can_be_repeated() {
     let path = cluster.config(node).path;
     count_surely(&cluster.database(node), 1).await;
     let group = cluster.groups[&node].clone();
-    assert!(group.close().now_or_never().is_none(), "it takes a while");
+    assert!(group.close().now_or_never().is_none(), "close must still be pending");
     assert!(durable_fs::lock_folder(&path).is_err());
     group.close().await;
     assert!(durable_fs::lock_folder(&path).is_ok());
@@ -154,7 +154,7 @@ async fn cancelled_close_can_be_repeated() {
     cluster.kill(node);
     drop(group);
     let group = cluster.open(node).await.expect("opens");
-    assert!(group.close().now_or_never().is_none(), "it takes a while");
+    assert!(group.close().now_or_never().is_none(), "close must still be pending");
     cluster.kill(node);
     drop(group);
     cluster.open(node).await.expect("opens");

@@ -45,7 +45,7 @@ async fn leave_behind(cluster: &Cluster, upto: u64) -> NodeId {
     behind
 }
 
-/// Writes small values until `holds` returns true for the list of the first indexes of the node's log files.
+/// Writes small values until `holds` returns true. `holds` gets the first index of each log file of `group`.
 async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&[u64]) -> bool) {
     let (begun, mut number) = (Instant::now(), 0);
     loop {
@@ -53,7 +53,7 @@ async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&
         if holds(&files) {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "waited for too long: {files:?}");
+        assert!(begun.elapsed() < PATIENCE, "timed out: {files:?}");
         let set = async |tx: &mut Transaction| {
             tx.set("again", value(number, 1500));
             Ok(())
@@ -197,7 +197,7 @@ async fn voter_still_copying_must_be_added_again() {
     cluster.net.hold_parts(true);
     let copying = cluster.open(NodeId(2)).await.expect("opens");
     for _ in 0..2 {
-        let told = leader.add_voter(NodeId(2)).await.expect_err("it has no part yet").to_string();
+        let told = leader.add_voter(NodeId(2)).await.expect_err("parts are held back").to_string();
         assert!(told.contains("node 2 is still copying the group mail: repeat the command"), "{told}");
     }
     cluster.net.hold_parts(false);
@@ -242,7 +242,7 @@ async fn voter_killed_during_snapshot_keeps_old_state() {
     let (version, hash) = group.hash().await.expect("hashes");
     // Applied entries that were not flushed are replayed from the log; nothing of the partial snapshot is
     // visible.
-    assert!(version <= before.0, "{version:?} after {:?}", before.0);
+    assert!(version <= before.0, "version {version:?} is newer than {:?}", before.0);
     assert!(version < before.0 || hash == before.1);
     cluster.net.heal();
     let others = cluster.groups[&cluster.leader().await].status().applied_entries;

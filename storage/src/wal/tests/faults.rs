@@ -91,7 +91,7 @@ fn power_loss_keeps_acknowledged_entries() {
             let log = open(&disk).unwrap_or_else(|error| panic!("seed {seed}, life {life}: {error}"));
             let entries = read_all(&log);
             let last = log.last_index();
-            assert!(last >= acknowledged, "seed {seed}, life {life}: {last} of {acknowledged}");
+            assert!(last >= acknowledged, "seed {seed}, life {life}: {last} < acknowledged {acknowledged}");
             for entry in &entries {
                 let expected = payload(entry.index, entry.payload.len());
                 assert!(entry.payload == expected, "seed {seed}, life {life}: entry {}", entry.index);
@@ -130,7 +130,7 @@ fn append_results_arrive_in_order() {
     let held = disk.freeze();
     for (index, octets) in [(1, 100), (2, 100), (3, 1000)] {
         let done = done.clone();
-        let tell = move |outcome: Result<_>| done.send((index, outcome.is_ok())).expect("is heard");
+        let tell = move |outcome: Result<_>| done.send((index, outcome.is_ok())).expect("sends");
         log.append(vec![entry(index, octets)], tell).expect("fits the queue");
     }
     drop((held, done));
@@ -247,7 +247,8 @@ fn failed_file_stays_absent_after_truncation() {
     }
 }
 
-/// The process was killed after it removed a file and before it synced the folder. Opening the log syncs the folder.
+/// The process was killed after it removed a file and before it synced the folder. Opening the log syncs the
+/// folder.
 #[test]
 fn removed_file_stays_absent_after_reopen() {
     for seed in 0..50 {

@@ -87,7 +87,7 @@ fn entries_survive_file_change_and_reopening() {
     assert_eq!((log.first_index(), log.last_index(), log.last_term()), (1, 60, 1));
     assert_eq!(read_all(&log), entries);
     assert!(matches!(log.read(61..=61, 1), Err(Error::NotFound(_))));
-    assert!(append(&log, vec![entry(63, 1)]).is_err(), "a gap");
+    assert!(append(&log, vec![entry(63, 1)]).is_err(), "an append that leaves a gap must fail");
 }
 
 #[test]
