@@ -14,8 +14,8 @@ pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
-/// When a port is full, the result of one search for idle connections is reused for several new clients. The
-/// number of those clients is the number of open connections divided by this value.
+/// When a port is at its connection limit, one search for idle connections serves several new clients: as
+/// many as the number of open connections divided by this value.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
@@ -34,7 +34,7 @@ pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// A warning is logged if this many clients, counted from the start, all have the same private address.
+/// A warning is logged if the first clients, up to this number, all have the same private address.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.
@@ -134,8 +134,8 @@ pub const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of concurrent connections to an LDAP directory. Only logins that are not cached need a
 /// connection.
 pub const LDAP_CONNECTIONS: usize = 32;
-/// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several servers may
-/// be asked.
+/// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several
+/// servers may have to be tried.
 pub const LDAP_TIMEOUT: Duration = Duration::from_secs(8);
 /// Maximum hashes of one LDAP entry that are verified. Each verification occupies a hashing thread.
 pub const LDAP_HASHES: usize = 4;
@@ -197,7 +197,7 @@ pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 6
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
-/// Unsuccessful attempts after which stored password hints no longer improve the rank of a source's attempts.
+/// Once a source has this many unsuccessful attempts, stored password hints no longer improve its rank.
 pub const STORED_HINT_FAILURES: usize = 5;
 /// Timeout for reading an account's stored logins while password checks are queued. After a timeout the
 /// source is treated as unknown.
@@ -212,7 +212,8 @@ pub const FAILED_SOURCES_TRACKED: usize = 100_000;
 /// oldest pair is evicted, and [`LOGIN_FAILURES`] applies to that pair again.
 pub const KNOWN_SOURCES: usize = 200_000;
 
-/// Maximum Received fields: a message with more is in a mail loop (RFC 5321 §6.3 requires at least 100).
+/// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
+/// of at least 100.
 pub const HOPS: usize = 100;
 /// Maximum size of a message that a DSN returns in full, in octets. The limit exists because the message is
 /// in memory while the DSN is written. For larger messages the DSN contains the header only.
@@ -406,8 +407,8 @@ pub const OUTBOUND_TRANSACTIONS: u32 = 100;
 /// attempt starts with other addresses.
 pub const OUTBOUND_HOST_CONNECTS: usize = 2;
 /// Timeout for connecting to another server, up to its EHLO reply. The timeout is short because some servers
-/// never reply. Other servers only greet late, after slow DNS lookups, so one delivery per address may
-/// continue to wait for as long as RFC 5321 allows.
+/// never reply. Other servers send their greeting late, after slow DNS lookups. For their sake, one delivery
+/// per address may continue to wait for as long as RFC 5321 allows.
 pub const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a delivery to another server counts as slow. Slow deliveries may use at most half of the
 /// connections.
@@ -512,8 +513,8 @@ pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum pause after a provider has asked this server to slow down.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// A rate-limited provider gets one more connection each time it has accepted this many messages per
-/// connection that is already allowed.
+/// The connection limit of a rate-limited provider grows by one each time the provider has accepted this many
+/// messages per allowed connection.
 pub const PROVIDER_ACCEPTED: usize = 10;
 /// Number of concurrent deliveries per sender that a node treats as personal mail. Further deliveries count
 /// as bulk mail, which yields to other mail.

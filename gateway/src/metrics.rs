@@ -117,7 +117,7 @@ pub(crate) fn message_accepted(role: Role) {
     counter!(ACCEPTED, "service" => service(role)).increment(1);
 }
 
-/// Counts a verdict.
+/// Counts the verdict on a message from another server.
 pub(crate) fn judged(action: Action) {
     counter!(VERDICTS, "action" => action.name()).increment(1);
 }

@@ -41,7 +41,7 @@ impl Count {
 }
 
 impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
-    /// Creates empty counts. This node forgets each count when `life` has passed since the count was created.
+    /// Creates empty counts. Each count expires on this node `life` after it was created.
     pub(super) fn new(life: Duration, stored_id: fn(&K) -> OperationId) -> Self {
         Self {
             counts: Cache::builder().max_capacity(limits::COUNTED_KEYS).time_to_live(life).build(),

@@ -30,7 +30,7 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     let letters = password.expose().bytes().filter(|one| !matches!(one, b'-' | b' '));
     let letters: Vec<u8> = letters.map(|one| one.to_ascii_lowercase()).take(GROUPS * 4 + 1).collect();
     let is_one = letters.len() == GROUPS * 4 && letters.iter().all(|letter| LETTERS.contains(letter));
-    let hash = || *blake3::hash(&letters).as_bytes().first_chunk().expect("32 octets hold 16");
+    let hash = || *blake3::hash(&letters).as_bytes().first_chunk().expect("a hash has 32 octets");
     is_one.then(hash)
 }
 
@@ -42,7 +42,7 @@ pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8;
 }
 
 fn restricted_id(hash: [u8; 16]) -> [u8; 16] {
-    *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("32 octets hold 16")
+    *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("a key has 32 octets")
 }
 
 /// Normalizes an app password that a user has typed to the form in which it was first displayed.

@@ -49,7 +49,7 @@ pub struct LoginConfig {
     pub sql: Vec<SqlConfig>,
     /// Identity providers for logins by token.
     pub identity_providers: Vec<IdentityProviderConfig>,
-    /// Whether keys for SCRAM are stored. If so, SCRAM is offered once keys exist for all passwords.
+    /// Whether SCRAM keys are stored. If so, SCRAM is offered once keys exist for all passwords.
     pub scram: bool,
     /// Whether a hint of each password is stored, to rank logins during an attack.
     pub stored_hints: bool,
@@ -107,7 +107,7 @@ struct Shared {
     external: ExternalDirectories,
     identity_providers: Vec<IdentityProvider>,
     mechanisms: Mechanisms,
-    /// Whether keys for SCRAM are stored.
+    /// Whether SCRAM keys are stored.
     stores_scram_keys: bool,
     /// Whether password hints are stored.
     stores_hints: bool,
@@ -146,8 +146,8 @@ struct LoginAttempt {
     prepared: Secret<String>,
     credential_hash: [u8; 32],
     attempt: AttemptKeys,
-    /// The hint that is stored for this password if it is right. Always 0 if hints are switched off, so that the
-    /// next login overwrites an older hint.
+    /// The hint to store if this password is correct. Always 0 if hints are switched off, so that the next
+    /// login overwrites an older hint.
     stored_hint: u8,
     source: IpAddr,
 }
@@ -374,7 +374,7 @@ impl Authenticator {
         let expires = temporary.map_or(String::new(), |password| password.expires.as_secs().to_string());
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
         let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
-        let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("32 octets hold 8"));
+        let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
         // The hint does not depend on the stored hash, because the first login may replace that hash.
         let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
         let hint =
@@ -387,7 +387,8 @@ impl Authenticator {
 }
 
 impl Shared {
-    /// Returns the name under which failed logins of an account are counted.
+    /// Returns the name under which failed logins are counted: the account's id, or the normalized login name
+    /// if the account does not exist.
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
@@ -487,7 +488,7 @@ impl Shared {
                 return;
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "no answer in time".to_owned(),
+            Err(_) => "timed out".to_owned(),
         };
         tracing::warn!(account = %account.address, reason, "cannot replace password hash");
     }
@@ -527,7 +528,7 @@ impl Shared {
 }
 
 fn short(hash: [u8; 32]) -> Key {
-    *hash.first_chunk().expect("32 octets hold 16")
+    *hash.first_chunk().expect("a hash has 32 octets")
 }
 
 fn unavailable(error: sterna_storage::Error) -> LoginError {
@@ -632,7 +633,7 @@ mod tests {
             fixture.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
         assert!(hash().await.starts_with("$argon2id$"));
         let known = account.password_hash.as_ref().expect("has one");
-        assert_eq!(*known.expose(), hash().await, "or its session would end");
+        assert_eq!(*known.expose(), hash().await, "an outdated hash would end the session");
         assert_eq!(fixture.login("ann", "correct horse", ELSEWHERE).await, Ok(()));
     }
 
@@ -873,7 +874,7 @@ mod tests {
         let mut guesses: FuturesUnordered<_> = (0..=limits::PASSWORD_CHECKS_WAITING).map(guess).collect();
         assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "the queue is full");
         let others = async {
-            assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "evicted by the owner");
+            assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "a guess is evicted");
             drop(held);
         };
         let owner = async { assert_eq!(fixture.login("ann", "right", ELSEWHERE).await, Ok(())) };

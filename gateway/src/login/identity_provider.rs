@@ -18,7 +18,8 @@ use super::introspection::{Introspection, IntrospectionConfig};
 use super::provider_client::ProviderClient;
 use crate::net::TlsError;
 
-/// Keys older than this are fetched again. Until then a key that the provider has withdrawn is still accepted.
+/// Keys older than this are fetched again. Until then, a key that the provider has withdrawn is still
+/// accepted.
 const KEYS_LIFETIME: Duration = Duration::from_secs(60 * 60);
 /// Minimum interval between two requests for keys. It is needed because anyone can send tokens with unknown
 /// keys.
@@ -179,7 +180,7 @@ impl IdentityProvider {
 
     async fn request_keys(&self) -> Result<JwkSet, String> {
         let Shared { config, client, .. } = &*self.0;
-        let url = client.discover(&config.issuer).await?.jwks_uri.ok_or("it publishes no jwks_uri")?;
+        let url = client.discover(&config.issuer).await?.jwks_uri.ok_or("provider has no jwks_uri")?;
         let set: JwkSet = client.get(&url).await?;
         // An empty set would replace the known keys, so that every token would be rejected.
         if set.keys.is_empty() { Err(format!("{url} has no keys")) } else { Ok(set) }
@@ -201,7 +202,7 @@ impl IdentityProviderConfig {
         });
         let recipients: Vec<_> = recipients.collect();
         if !recipients.iter().any(|recipient| self.audience.iter().any(|accepted| accepted == recipient)) {
-            return Err(invalid(format!("issued for {recipients:?}, see audience in the configuration")));
+            return Err(invalid(format!("issued for {recipients:?}, which is not in the audience setting")));
         }
         // Some providers let their users enter any address, so an unverified address proves nothing.
         if self.claim == "email" && claims.get("email_verified") == Some(&Value::Bool(false)) {
@@ -210,7 +211,7 @@ impl IdentityProviderConfig {
         let name = claims.get(&self.claim).and_then(Value::as_str).filter(|name| !name.is_empty());
         name.map(str::to_owned).ok_or_else(|| {
             let names: Vec<_> = claims.keys().collect();
-            invalid(format!("no claim {:?}, only {names:?}", self.claim))
+            invalid(format!("the token has no claim {:?}; its claims are {names:?}", self.claim))
         })
     }
 }

@@ -56,13 +56,13 @@ impl TokenInfo {
         if !self.active {
             Err("not active")
         } else if self.iss.as_ref().is_some_and(|named| named != issuer) {
-            Err("of another issuer")
+            Err("the token has a different issuer")
         } else if self.exp.is_some_and(|end| end + LEEWAY_SECONDS < now) {
             Err("expired")
         } else if self.nbf.is_some_and(|start| start - LEEWAY_SECONDS > now) {
             Err("not valid yet")
         } else if kinds.any(|kind| kind.to_ascii_lowercase().starts_with("refresh")) {
-            Err("a refresh token")
+            Err("refresh tokens are not accepted")
         } else {
             Ok(&self.claims)
         }
@@ -102,7 +102,7 @@ impl Introspection {
         let request = Box::pin(async {
             let answer =
                 timeout(limits::IDENTITY_PROVIDER_TIMEOUT, self.request(client, issuer, token)).await;
-            answer.unwrap_or_else(|_| Err("no answer in time".to_owned())).map(Arc::new).inspect_err(
+            answer.unwrap_or_else(|_| Err("request timed out".to_owned())).map(Arc::new).inspect_err(
                 |reason| {
                     tracing::warn!(issuer, reason, "cannot check a token at the identity provider");
                 },
@@ -122,7 +122,7 @@ impl Introspection {
         let IntrospectionConfig { client_id, secret_file, url } = &self.config;
         let discover = async {
             let endpoint = client.discover(issuer).await?.introspection_endpoint;
-            endpoint.ok_or_else(|| "it publishes no introspection_endpoint: set introspection_url".to_owned())
+            endpoint.ok_or_else(|| "provider has no introspection_endpoint: set introspection_url".to_owned())
         };
         let url = match url {
             Some(url) => url.clone(),

@@ -55,7 +55,7 @@ pub enum LdapUser {
     },
 }
 
-/// What a directory says about a password.
+/// The LDAP directory's answer to a password check.
 pub(super) enum LdapAnswer {
     /// The directory has checked the password; `true` if it is correct.
     Checked(bool),
@@ -94,7 +94,7 @@ impl LdapDirectory {
             let reason = match timeout(limits::LDAP_TIMEOUT, self.ask(server, address, password)).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(reason)) => reason,
-                Err(_) => "no answer in time".to_owned(),
+                Err(_) => "timed out".to_owned(),
             };
             tracing::warn!(server, reason, "LDAP server cannot check a password");
         }
@@ -123,7 +123,7 @@ impl LdapDirectory {
                     let password = password_file::read(file).await;
                     let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
                     let bound = ldap.simple_bind(name, password.expose()).await.and_then(LdapResult::success);
-                    bound.map_err(|error| format!("login of {name}: {error}"))?;
+                    bound.map_err(|error| format!("cannot bind as {name}: {error}"))?;
                 }
                 let filter = fill_in(filter, address, ldap_escape);
                 ldap.with_search_options(SearchOptions::new().sizelimit(2));
@@ -158,7 +158,8 @@ fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     }
 }
 
-/// Returns what the result of a bind says about the password (RFC 4511 §4.1.9).
+/// Returns whether the result of a bind accepts the password (RFC 4511 §4.1.9). Fails for result codes that
+/// neither accept nor refuse the login.
 fn judge(bound: &LdapResult, name: &str) -> Result<bool, String> {
     const CONSTRAINT_VIOLATION: u32 = 19;
     const NO_SUCH_OBJECT: u32 = 32;

@@ -48,10 +48,9 @@ pub enum PasswordError {
     Cost,
 }
 
-/// Normalizes a password for hashing and comparison. It applies the OpaqueString profile (RFC 8265 §4.2),
-/// which is the successor of SASLprep, the profile that RFC 4616 requires. Maps all spaces to ASCII space,
-/// applies NFC, and rejects control characters, so that the same password typed on another keyboard gives the
-/// same octets.
+/// Normalizes a password, so that it has the same octets when it is typed on another keyboard. Applies the
+/// OpaqueString profile (RFC 8265 §4.2): maps all spaces to ASCII space, applies NFC, and rejects control
+/// characters. OpaqueString is the successor of SASLprep, which RFC 4616 requires.
 pub fn normalize(password: &str) -> Result<Secret<String>, PasswordError> {
     if password.is_empty() || password.len() > limits::PASSWORD_OCTETS {
         return Err(PasswordError::Unusable);
@@ -328,7 +327,7 @@ mod tests {
         let mut waiting = Box::pin(passwords.check(None, prepared.clone(), LOW));
         assert!(futures::poll!(&mut waiting).is_pending());
         assert_eq!(passwords.check(None, prepared, CheckPriority::High).await, Ok(false));
-        assert!(futures::poll!(&mut waiting).is_pending(), "threads are free, but not for it");
+        assert!(futures::poll!(&mut waiting).is_pending(), "a low-priority check waits despite free threads");
         drop(held);
         assert_eq!(waiting.await, Ok(false));
     }

@@ -18,7 +18,7 @@ pub(crate) async fn read(path: &Path) -> io::Result<Secret<String>> {
     let password = password.strip_suffix('\r').unwrap_or(password);
     let problem = match password {
         "" => "the file is empty".to_owned(),
-        text if text.len() > max => format!("it is longer than {max} octets"),
+        text if text.len() > max => format!("the password is longer than {max} octets"),
         text if text.contains(['\n', '\0']) => "the file must contain the password only".to_owned(),
         text => return Ok(Secret::new(text.to_owned())),
     };

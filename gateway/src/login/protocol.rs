@@ -41,6 +41,6 @@ impl FromStr for Protocol {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(text));
-        found.ok_or_else(|| format!("write one of {}", Self::ALL.map(Self::name).join(", ")))
+        found.ok_or_else(|| format!("expected one of {}", Self::ALL.map(Self::name).join(", ")))
     }
 }

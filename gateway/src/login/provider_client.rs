@@ -39,7 +39,7 @@ impl ProviderClient {
                 .redirect(redirects)
                 .timeout(limits::IDENTITY_PROVIDER_TIMEOUT)
                 .build()
-                .expect("the TLS configuration is of the version that the client uses")
+                .expect("reqwest uses the same rustls version as the TLS configuration")
         };
         Ok(Self {
             public: client(redirect::Policy::limited(3)),
@@ -77,7 +77,7 @@ impl ProviderClient {
 
 async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, String> {
     let text = |error: reqwest::Error| match error.is_timeout() {
-        true => "no answer in time".to_owned(),
+        true => "timed out".to_owned(),
         false => error.without_url().to_string(),
     };
     let mut response = request.header(ACCEPT, "application/json").send().await.map_err(text)?;

@@ -18,10 +18,10 @@ pub struct Rank {
 /// What the node knows about a password before it computes the hash.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Likelihood {
-    /// The password matches the hint in this node's memory, as one wrong password in 65,536 does.
+    /// The password matches the hint in this node's memory. One wrong password in 65,536 matches by chance.
     #[default]
     Likely,
-    /// The password matches the account's stored hint, as one wrong password in 16 does.
+    /// The password matches the account's stored hint. One wrong password in 16 matches by chance.
     Possible,
     /// Nothing suggests that the password is right.
     Unlikely,
@@ -113,7 +113,7 @@ mod tests {
             assert!(poll!(waiting).is_pending());
         }
         assert!(evicted.await.is_none());
-        assert!(acquire(1).await.is_none(), "an equal rank that came earlier keeps its place");
+        assert!(acquire(1).await.is_none(), "the earlier caller of equal rank keeps its place");
         drop((cancelled, held));
         assert!(poll!(&mut second).is_pending());
         assert!(matches!(poll!(&mut first), Poll::Ready(Some(_))));

@@ -199,7 +199,7 @@ mod tests {
         let mut running = Box::pin(other.clone().run(store.clone(), stop.clone()));
         assert!(futures::poll!(&mut running).is_pending());
         let history = other.stored(AccountId(2)).await;
-        assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "of the other node");
+        assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "includes the other node's login");
         assert!(!has_source(&history, Ipv4Addr::new(192, 0, 2, 2).into()));
         stop.cancel();
         running.await;

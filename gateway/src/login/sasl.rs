@@ -1,5 +1,6 @@
-//! SASL exchanges without I/O: PLAIN (RFC 4616), LOGIN (draft-murchison-sasl-login-00, never an RFC, but still used by
-//! every client), SCRAM (RFC 5802), OAUTHBEARER (RFC 7628) and XOAUTH2, its predecessor.
+//! SASL exchanges without I/O: PLAIN (RFC 4616), LOGIN, SCRAM (RFC 5802), OAUTHBEARER (RFC 7628) and its
+//! predecessor XOAUTH2. LOGIN (draft-murchison-sasl-login-00) never became an RFC, but every client still
+//! uses it.
 
 use std::sync::Arc;
 

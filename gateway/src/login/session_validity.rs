@@ -77,7 +77,7 @@ mod tests {
             async || directory.account_of_enabled_domain(ann.id).await.expect("reads").is_current;
         let begun = Instant::now();
         while is_current().await {
-            assert!(begun.elapsed() < Duration::from_secs(60), "noticed in time");
+            assert!(begun.elapsed() < Duration::from_secs(60), "the outage was not detected within 60 s");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         assert!(matches!(check(&directory, &ann).await, SessionValidity::Valid(_)));

@@ -493,7 +493,7 @@ mod tests {
         assert_eq!(failures(attempt(3, 1, 0), Verification::Wrong, 0), 0);
         assert_eq!(failures(attempt(4, 1, 0), Verification::Evicted, 50), 1);
         assert_eq!(failures(attempt(5, 1, 0), Verification::Wrong, 100), 2);
-        assert_eq!(failures(attempt(6, 1, 0), Verification::Wrong, 160), 0, "after an hour without any");
+        assert_eq!(failures(attempt(6, 1, 0), Verification::Wrong, 160), 0, "expires after an idle hour");
     }
 
     #[test]
@@ -506,7 +506,7 @@ mod tests {
         assert!(is_likely(attempt(1, 2, 7), Verification::Right));
         let same_hint = 7 + (1 << 16);
         assert!(is_likely(attempt(1, 3, same_hint), Verification::Wrong));
-        assert!(!is_likely(attempt(1, 4, same_hint), Verification::Wrong), "only once");
+        assert!(!is_likely(attempt(1, 4, same_hint), Verification::Wrong), "the hint has been dropped");
     }
 
     #[test]

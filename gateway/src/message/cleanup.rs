@@ -1,5 +1,5 @@
-//! Cleans up submitted messages (RFC 6409 §8): adds or replaces Date and Message-ID, removes Bcc, quotes the name
-//! in From.
+//! Cleans up submitted messages (RFC 6409 §8): adds or replaces Date and Message-ID, removes Bcc, and quotes
+//! the display name in From.
 
 use std::ops::Range;
 

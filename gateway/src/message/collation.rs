@@ -1,5 +1,5 @@
-//! Sort keys of collations. IMAP compares texts in SORT and THREAD by `i;unicode-casemap` (RFC 5051, RFC 5256 §7).
-//! JMAP and Sieve also offer `i;ascii-numeric` (RFC 4790).
+//! Sort keys of collations. IMAP compares texts in SORT and THREAD by `i;unicode-casemap` (RFC 5051,
+//! RFC 5256 §7). JMAP and Sieve also offer `i;ascii-numeric` (RFC 4790).
 
 use icu_casemap::CaseMapper;
 use icu_normalizer::DecomposingNormalizerBorrowed;

@@ -249,7 +249,7 @@ mod tests {
             cache_ipv4: None::<&Zone<Box<str>, RecordSet<Ipv4Addr>>>,
             cache_ipv6: None::<&Zone<Box<str>, RecordSet<Ipv6Addr>>>,
         };
-        let verifier = MessageAuthenticator::new_cloudflare().expect("a resolver that is never asked");
+        let verifier = MessageAuthenticator::new_cloudflare().expect("creates the unused resolver");
         verifier.verify_dkim(parameters).await.iter().map(|output| output.result().clone()).collect()
     }
 
@@ -268,7 +268,7 @@ mod tests {
             let published = Txt::DomainKey(Arc::new(DomainKey::parse(text.as_bytes()).expect("a record")));
             zone.insert(format!("{name}.").into(), published, Instant::now() + Duration::from_secs(60));
         }
-        (Signer::new(&domain, &keys).expect("keys that were just made"), zone)
+        (Signer::new(&domain, &keys).expect("generated keys are valid"), zone)
     }
 
     #[tokio::test]

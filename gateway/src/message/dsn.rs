@@ -280,6 +280,7 @@ fn push_returned(out: &mut Vec<u8>, report: &Report<'_>, boundary: &str, global:
 const TEXT_CHARACTERS: usize = 800;
 
 /// Replaces control characters and line ends by spaces, and non-ASCII characters by `?` unless `utf8` is set.
+/// Truncates the text to [`TEXT_CHARACTERS`].
 fn sanitize(text: &str, utf8: bool) -> String {
     let printable = |character: char| match character {
         other if other.is_control() => ' ',

@@ -7,25 +7,25 @@ use super::header;
 /// If a field is repeated, the first one is used, except that To, Cc and Bcc are merged (RFC 7103 §7.5.1).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImapEnvelope<'a> {
-    /// Date.
+    /// The value of Date as written, not parsed.
     pub date: Option<HeaderText<'a>>,
-    /// Subject.
+    /// The value of Subject; encoded words are not decoded.
     pub subject: Option<HeaderText<'a>>,
-    /// From.
+    /// The addresses in From; empty if absent.
     pub from: Vec<HeaderAddress<'a>>,
-    /// Sender; empty if absent: see [`Self::sender`].
+    /// The addresses in Sender; empty if absent. [`Self::sender`] falls back to From.
     pub sender: Vec<HeaderAddress<'a>>,
-    /// Reply-To; empty if absent: see [`Self::reply_to`].
+    /// The addresses in Reply-To; empty if absent. [`Self::reply_to`] falls back to From.
     pub reply_to: Vec<HeaderAddress<'a>>,
-    /// To.
+    /// The addresses in all To fields.
     pub to: Vec<HeaderAddress<'a>>,
-    /// Cc.
+    /// The addresses in all Cc fields.
     pub cc: Vec<HeaderAddress<'a>>,
-    /// Bcc.
+    /// The addresses in all Bcc fields.
     pub bcc: Vec<HeaderAddress<'a>>,
-    /// In-Reply-To.
+    /// The value of In-Reply-To as written.
     pub in_reply_to: Option<HeaderText<'a>>,
-    /// Message-ID.
+    /// The value of Message-ID as written, including its angle brackets.
     pub message_id: Option<HeaderText<'a>>,
 }
 

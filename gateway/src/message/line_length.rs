@@ -105,7 +105,7 @@ mod tests {
             )
         );
         let signed = message.replace("multipart/mixed", "multipart/signed");
-        assert_eq!(shorten_lines(signed.as_bytes()), signed.as_bytes(), "the signature must hold");
+        assert_eq!(shorten_lines(signed.as_bytes()), signed.as_bytes(), "signed parts stay unchanged");
     }
 
     #[test]

@@ -62,9 +62,10 @@ impl MailingList<'_> {
         header::fields(section).any(is_own)
     }
 
-    /// Returns the message without the fields of other lists. If `is_author` is set, the list replaces the
-    /// author in From, and the original author moves to Reply-To unless the message already has a Reply-To
-    /// field. Returns `None` if the message can stay unchanged, which keeps its signatures valid.
+    /// Returns the message without the fields of other lists. If `is_author` is set, the list's address
+    /// replaces the author in From. The original author then moves to X-Original-From, and also to Reply-To
+    /// if the message has no such field. Returns `None` if the message can stay unchanged, which keeps its
+    /// signatures valid.
     pub fn adapted(&self, message: &[u8], is_author: bool) -> Option<Vec<u8>> {
         let section = &message[..header::length(message)];
         let is_foreign = |field: &header::Field<'_>| LIST_FIELDS.iter().any(|name| field.is(name));

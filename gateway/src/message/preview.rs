@@ -154,7 +154,8 @@ fn after_tag<'h>(rest: &'h str, words: &mut Words) -> &'h str {
     if let Some(hidden) = HIDDEN.iter().find(|hidden| name.eq_ignore_ascii_case(hidden)) {
         return find_close(after, hidden);
     }
-    // Inline tags may occur within a word; all others separate words.
+    // Inline tags may occur within a word. All other opening tags separate words, and so do closing tags that
+    // start with `</p`, `</div` or `</t`.
     if !["b", "i", "u", "a", "em", "span", "strong", "font"]
         .iter()
         .any(|inline| name.eq_ignore_ascii_case(inline))

@@ -240,7 +240,7 @@ mod tests {
         assert_eq!(header_of("Subject: an Ünï cödé b"), "Subject: an =?UTF-8?B?w5xuw68gY8O2ZMOp?= b");
         let long = header_of(&format!("Subject: {}", "Grüße ".repeat(20)));
         assert!(long.split("\r\n ").count() > 3 && long.lines().all(|line| line.len() <= 76), "{long}");
-        let value = long.strip_prefix("Subject:").expect("its name");
+        let value = long.strip_prefix("Subject:").expect("starts with the field name");
         assert_eq!(encoded_word::decode(&header::unfold(value.as_bytes())), "Grüße ".repeat(20).trim_end());
         // Line ends in an encoded word must not start another field.
         assert!(!header_of("Subject: ü =?utf-8?q?=0D=0ABcc:_x?=").contains("\nBcc"));

@@ -32,15 +32,15 @@ pub struct Part<'a> {
     pub id: Option<HeaderText<'a>>,
     /// Content-Description, as written.
     pub description: Option<HeaderText<'a>>,
-    /// Content-Transfer-Encoding.
+    /// Content-Transfer-Encoding; `7bit` if the field is absent.
     pub encoding: Encoding<'a>,
-    /// Content-MD5.
+    /// Content-MD5, as written; not verified.
     pub md5: Option<HeaderText<'a>>,
     /// Content-Disposition: type and parameters.
     pub disposition: Option<(HeaderText<'a>, Vec<Parameter<'a>>)>,
-    /// Content-Language.
+    /// The language tags in Content-Language.
     pub language: Vec<HeaderText<'a>>,
-    /// Content-Location.
+    /// Content-Location, as written.
     pub location: Option<HeaderText<'a>>,
     /// Octet range of the part's own header in the message, including the empty line.
     pub header: Range<u64>,

@@ -9,14 +9,14 @@ use super::{parse, preview, references};
 /// copy, add the length of the local header that precedes the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary<'a> {
-    /// ENVELOPE.
+    /// The header fields for ENVELOPE.
     pub envelope: ImapEnvelope<'a>,
-    /// BODYSTRUCTURE.
+    /// The MIME tree, for BODYSTRUCTURE and section fetches.
     pub structure: Structure<'a>,
     /// PREVIEW: at most [`crate::limits::PREVIEW_CHARACTERS`] characters.
     pub preview: std::borrow::Cow<'a, str>,
-    /// Identifiers of the messages that this one answers, oldest first, separated by spaces. `None` if an older
-    /// release stored the summary.
+    /// Identifiers of the messages that this message replies to, oldest first, separated by spaces. `None` if
+    /// an older release stored the summary.
     pub references: Option<std::borrow::Cow<'a, str>>,
 }
 

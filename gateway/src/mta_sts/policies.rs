@@ -1,5 +1,5 @@
-//! Finds the MTA-STS policy that applies to a domain. That is the policy that the domain announces in DNS, or
-//! the cached policy while the announced one cannot be fetched.
+//! Finds the MTA-STS policy that applies to a domain. Normally this is the policy that the domain announces
+//! in DNS. While that policy cannot be fetched, the cached policy applies.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::dns::Resolver;
 use crate::limits;
 use crate::net::VerifiedTls;
 
-/// Finds policies. Clones share the caches.
+/// Looks up and caches the MTA-STS policies of other domains. Clones share the caches.
 #[derive(Clone)]
 pub struct StsPolicies {
     resolver: Resolver,

@@ -136,5 +136,5 @@ async fn invalid_policy_answers_are_ignored() {
             assert_eq!(policies.policy(&domain()).await, None, "{status} {kind}");
         }
     }
-    assert_eq!(*elsewhere.requests.lock(), 0, "its certificate has another name");
+    assert_eq!(*elsewhere.requests.lock(), 0, "a certificate for another name is rejected");
 }

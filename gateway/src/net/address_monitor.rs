@@ -106,7 +106,7 @@ mod tests {
         for usual in ["192.0.2.1", "127.0.0.1", "100.128.0.1", "2001:db8::1"] {
             assert_eq!(warned_after(&[], all(usual)), None, "{usual}");
         }
-        assert_eq!(warned_after(&["10.0.0.0/8"], all("10.0.0.5")), None, "expected");
+        assert_eq!(warned_after(&["10.0.0.0/8"], all("10.0.0.5")), None, "a configured shared source");
         assert_eq!(warned_after(&[], all("10.0.0.5").take(50).chain(all("10.0.0.6"))), None, "two addresses");
         let local = std::iter::once("127.0.0.1").chain(all("10.0.0.5"));
         assert_eq!(

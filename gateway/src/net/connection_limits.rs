@@ -52,8 +52,8 @@ struct Held {
     /// Idle connections of the busiest networks, as found by the last search through all connections. The
     /// last element is evicted next.
     evictable: Vec<u64>,
-    /// Number of further clients that can be refused without a new search for idle connections, if
-    /// `evictable` has no connection to evict for them.
+    /// When `evictable` has no connection to evict for a new client, the client is refused. This field is the
+    /// number of such refusals that remain before the next search for idle connections.
     uses: usize,
 }
 
@@ -280,10 +280,10 @@ impl ConnectionPermit {
         &self.eviction
     }
 
-    /// Counts the connection towards the account's limit of [`ACCOUNT_CONNECTIONS`] instead of the limit of
-    /// its source. Further connections of the account still count towards the limit of their source. Returns
-    /// false if such a connection uses the part of the source's limit that is reserved for other accounts;
-    /// its login must then be refused.
+    /// Counts the connection towards the limit of its account instead of the limit of its source. Once the
+    /// account has [`ACCOUNT_CONNECTIONS`], its further connections keep counting towards their source.
+    /// Returns false if such a connection uses the part of the source's limit that is reserved for other
+    /// accounts; the login must then be refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
         let inner = &*self.permits.inner;
         let mut held = inner.held.lock();
@@ -329,9 +329,9 @@ mod tests {
         for permit in [&first, &second, &third] {
             permit.eviction().set_protected(true);
         }
-        assert!(permits.acquire(ip("192.0.2.2")).is_none(), "total");
+        assert!(permits.acquire(ip("192.0.2.2")).is_none(), "the total limit is reached");
         drop(first);
-        let _again = permits.acquire(ip("2001:db8::4")).expect("given back");
+        let _again = permits.acquire(ip("2001:db8::4")).expect("a permit was released");
         assert_eq!(permits.open_connections(), 3);
     }
 
@@ -368,7 +368,7 @@ mod tests {
             ConnectionLimits::new(4, 1).with_shared_sources(shared.into()).with_shared_total(&whole);
         let _held = [(); 3].map(|()| permits.acquire(ip("192.0.2.1")).expect("free"));
         let _other = permits.acquire(ip("198.51.100.1")).expect("free");
-        assert!(permits.acquire(ip("192.0.2.1")).is_none(), "total, and no other network has more");
+        assert!(permits.acquire(ip("192.0.2.1")).is_none(), "at the total limit, with nothing to evict");
         assert_eq!(whole.open_connections(), 4);
     }
 
@@ -379,12 +379,12 @@ mod tests {
             |account| permits.acquire(office).filter(|one| one.count_for_account(AccountId(account)));
         let many: Vec<_> = (0..50).map(|account| log_in(account).expect("counts for its account")).collect();
         let mut of_one: Vec<_> = (0..200).map_while(|_| log_in(99)).collect();
-        assert_eq!(of_one.len(), ACCOUNT_CONNECTIONS + 4, "and four fifths of the source's places");
-        let other = log_in(1).expect("the last place is for other accounts");
+        assert_eq!(of_one.len(), ACCOUNT_CONNECTIONS + 4, "plus four fifths of the source's limit");
+        let other = log_in(1).expect("the last permit is reserved for other accounts");
         drop(of_one.remove(0));
-        of_one.push(log_in(99).expect("given back"));
+        of_one.push(log_in(99).expect("a permit was released"));
         other.count_for_source();
-        assert!(permits.acquire(office).is_none(), "five count for the source");
+        assert!(permits.acquire(office).is_none(), "the source is at its limit of five");
         drop((many, of_one, other));
         let held = permits.inner.held.lock();
         assert!(held.accounts.is_empty() && held.networks.is_empty() && held.connections.is_empty());
@@ -430,9 +430,9 @@ mod tests {
             .map(|last| permits.acquire(ip(&format!("192.0.2.{last}"))).expect("replaces one"))
             .collect();
         let evicted: Vec<usize> = (0..19).filter(|number| is_evicted(&busy[*number])).collect();
-        assert_eq!(evicted, [1, 2, 3], "the oldest ones that are idle");
+        assert_eq!(evicted, [1, 2, 3], "the oldest idle connections are evicted");
         assert!(!is_evicted(&quiet) && !more.iter().any(is_evicted));
-        assert!(permits.acquire(ip("2001:db8::9")).is_none(), "the busiest network replaces no other");
+        assert!(permits.acquire(ip("2001:db8::9")).is_none(), "the busiest network evicts nothing");
         assert_eq!((permits.open_connections(), whole.open_connections()), (20, 23));
         drop((quiet, busy, more));
         assert_eq!((permits.open_connections(), whole.open_connections()), (0, 0));
@@ -446,11 +446,11 @@ mod tests {
         let new: Vec<_> =
             (0..500).map(|number| permits.acquire(other(number)).expect("replaces one")).collect();
         let evicted = busy.iter().map(|permit| permit.eviction().evicted().now_or_never().is_some());
-        assert!(evicted.eq((0..1000).map(|number| number < 500)), "the oldest ones");
+        assert!(evicted.eq((0..1000).map(|number| number < 500)), "the oldest are evicted");
         new.iter().chain(&busy).for_each(|permit| permit.eviction().set_protected(true));
         assert!((0..100).all(|number| permits.acquire(other(number)).is_none()), "none is idle");
         busy[999].eviction().set_protected(false);
-        assert!((0..100).any(|number| permits.acquire(other(number)).is_some()), "it is found soon");
+        assert!((0..100).any(|number| permits.acquire(other(number)).is_some()), "the idle one is evicted");
     }
 
     #[test]

@@ -225,7 +225,7 @@ mod tests {
         let budget = MemoryBudget::new(10 * 1024);
         let mut first = budget.reserve(5_000, TIMEOUT).await.expect("fits");
         assert_eq!(budget.available_octets(), 5 * 1024);
-        assert_eq!(first.grow_to(11 * 1024, Duration::MAX).await, Err(Exhausted), "at once");
+        assert_eq!(first.grow_to(11 * 1024, Duration::MAX).await, Err(Exhausted), "fails at once");
         first.grow_to(10 * 1024, TIMEOUT).await.expect("exactly fits");
         assert!(budget.reserve(1, TIMEOUT).await.is_err());
         first.shrink_to(1024);
@@ -285,12 +285,12 @@ mod tests {
         for subnet in 0..4 {
             held.push(reserve(&format!("2001:db8:0:{subnet}::1"), 4 * MIB).await.expect("within 12 MiB"));
         }
-        assert!(reserve("2001:db8:0:9::1", 2 * MIB).await.is_err(), "same customer");
-        reserve("2001:db8:0:9::1", MIB).await.expect("small reservations have no share");
-        let alone = reserve("198.51.100.1", 30 * MIB).await.expect("a single one may be larger");
+        assert!(reserve("2001:db8:0:9::1", 2 * MIB).await.is_err(), "the /48 has used up its share");
+        reserve("2001:db8:0:9::1", MIB).await.expect("small reservations are not limited per client");
+        let alone = reserve("198.51.100.1", 30 * MIB).await.expect("one reservation may exceed the share");
         assert!(reserve("198.51.100.1", 2 * MIB).await.is_err());
         drop((alone, held.pop()));
-        held.push(reserve("2001:db8:0:9::1", 4 * MIB).await.expect("has returned"));
+        held.push(reserve("2001:db8:0:9::1", 4 * MIB).await.expect("part of the share was released"));
         for _ in 0..4 {
             held.push(reserve("192.0.2.1", 8 * MIB).await.expect("many clients have this address"));
         }

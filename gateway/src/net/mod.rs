@@ -1,12 +1,16 @@
 //! Network layer for all protocols: listeners with connection limits, TLS, graceful shutdown, and the memory
 //! budget of all sessions.
 //!
-//! Reading order: [`Listener`] accepts connections within [`ConnectionLimits`]; [`ProxyProtocol`] reads the
-//! client's address behind load balancers, and [`AddressMonitor`] notices if client addresses are hidden;
-//! drivers read and write through [`Connection`] and [`Stream`]; [`ServerTls`] holds the certificates, which
-//! are loaded again when they change, and answers challenges of a certificate authority
-//! ([`ChallengeResponder`]); [`Drain`] shuts down gracefully; [`MemoryBudget`] limits the memory of all
-//! sessions.
+//! Reading order:
+//!
+//! - [`Listener`] accepts connections within [`ConnectionLimits`].
+//! - [`ProxyProtocol`] reads the client's address behind load balancers. [`AddressMonitor`] notices if client
+//!   addresses are hidden.
+//! - Drivers read and write through [`Connection`] and [`Stream`].
+//! - [`ServerTls`] holds the certificates, and reloads them when they change. It also answers the challenges
+//!   of a certificate authority ([`ChallengeResponder`]).
+//! - [`Drain`] shuts down gracefully.
+//! - [`MemoryBudget`] limits the memory of all sessions.
 
 mod address_monitor;
 mod certificate_files;

@@ -99,7 +99,7 @@ where
     IpAddr: From<[u8; N]>,
 {
     let addresses = addresses.get(..2 * N + 4).ok_or(ProxyHeaderError::Malformed)?;
-    let ip: [u8; N] = addresses[..N].try_into().expect("N octets");
+    let ip: [u8; N] = addresses[..N].try_into().expect("the slice has N octets");
     let port = u16::from_be_bytes([addresses[2 * N], addresses[2 * N + 1]]);
     Ok(SocketAddr::new(ip.into(), port))
 }

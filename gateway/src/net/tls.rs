@@ -50,8 +50,8 @@ pub fn load_certificate(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, T
 
 impl ServerTls {
     /// Loads the default certificate, for clients that request no name or an unknown one. A certificate in
-    /// `domains` is selected by the host names that it contains. These certificates are loaded later by
-    /// [`ServerTls::refresh`], so that an invalid certificate does not prevent the use of the others.
+    /// `domains` is selected by the host names that it contains. [`ServerTls::refresh`] loads `domains`
+    /// later, so that an invalid certificate does not prevent the use of the others.
     pub fn from_files(default: CertificateFiles, domains: Vec<CertificateFiles>) -> Result<Self, TlsError> {
         let mut default = WatchedPair::new(default);
         default.refresh(&crypto_provider()).unwrap_or(Ok(()))?;
@@ -167,7 +167,7 @@ mod tests {
         std::fs::write(&files.key, "not a key").expect("writable");
         assert!(matches!(&tls.refresh()[..], [(_, Err(TlsError::Pem { path, .. }))] if *path == files.key));
         assert!(tls.refresh().is_empty(), "reported already");
-        assert!(matches!(&tls.reload()[..], [(_, Err(_))]), "asked for");
+        assert!(matches!(&tls.reload()[..], [(_, Err(_))]), "a reload reports the error again");
         std::fs::remove_file(&files.key).expect("it exists");
         assert!(matches!(&tls.refresh()[..], [(_, Err(TlsError::File { .. }))]));
         assert_eq!(served(&tls), before);
@@ -217,7 +217,7 @@ mod tests {
         tls.use_issued(both(false));
         assert_eq!(served(), [files.clone(), vec![issued]].concat());
         tls.use_issued(IssuedCertificates { keys: Vec::new(), replace_default: true });
-        assert_eq!(served(), files, "needed until there are others");
+        assert_eq!(served(), files, "the default from files is used without issued certificates");
     }
 
     #[test]

@@ -217,7 +217,7 @@ mod tests {
         let retries: Vec<Duration> = (0..1001).map(|_| pace.retry_after(now)).collect();
         assert_eq!(retries[0], limits::DESTINATION_BUSY_BACKOFF);
         let all = (retries[1000] - retries[0]).as_secs_f64();
-        assert!((45.0..55.0).contains(&all), "1000 deliveries return within {all} s, at twice the rate");
+        assert!((45.0..55.0).contains(&all), "1000 retries span {all} s, expected about 50 s");
         let last = (0..100_000).map(|_| pace.retry_after(now)).max();
         assert_eq!(last, Some(limits::DESTINATION_BUSY_MAX_BACKOFF));
     }

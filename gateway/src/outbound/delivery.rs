@@ -47,9 +47,9 @@ impl From<RouteError> for RecipientFailure {
     }
 }
 
-/// Returns whether the reply means that the server has reached its limit of recipients per transaction. That
-/// reply is 452 or 552, with the enhanced status x.5.z or with none. With another status, such as that of a
-/// full mailbox, these codes concern the recipient.
+/// Returns whether the server has reached its limit of recipients per transaction. It then replies 452 or
+/// 552, with the enhanced status x.5.z or without an enhanced status. With any other status, such as that of
+/// a full mailbox, these codes concern only the one recipient.
 fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     let reply = match outcome {
         RecipientReply::Refused(reply) if reply.code == 452 => reply,
@@ -223,14 +223,14 @@ impl<'r> DestinationAttempt<'r> {
         label: &str,
     ) -> Result<Next, TransactionError> {
         if self.job.request.needs_require_tls() && !session.extensions().require_tls {
-            let text = "the server does not support REQUIRETLS, which the sender asks for";
+            let text = "the sender requires REQUIRETLS, but the server does not support it";
             self.results.cannot_protect(RecipientFailure::permanent("5.7.30", text, Some(label.to_owned())));
             self.cache_or_quit(session);
             return Ok(Next::Address);
         }
         self.results.is_retry_useful = true;
         if self.is_this_server(&session) {
-            let text = format!("{label} is this server itself: correct where the domain relays its mail to");
+            let text = format!("{label} is this server itself: correct the domain's mailbox server");
             self.results.fail_pending(&RecipientFailure::temporary("4.4.6", text, None));
             tokio::spawn(session.quit());
             return Ok(Next::Stop);

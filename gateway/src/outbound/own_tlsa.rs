@@ -1,4 +1,5 @@
-//! Compares the TLSA records of one of this installation's mail hosts with its certificate, as senders with DANE do.
+//! Compares the TLSA records of one of this installation's mail hosts with that host's certificate, as
+//! senders with DANE do.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use hickory_resolver::proto::rr::rdata::TLSA;

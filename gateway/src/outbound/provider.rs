@@ -84,8 +84,8 @@ impl Drop for ProviderPermit<'_> {
     }
 }
 
-/// Returns the part of a mail host's name that a provider's hosts have in common: all but the first label, unless only a
-/// public suffix such as `co.uk` would remain.
+/// Returns the part of a mail host's name that a provider's hosts have in common: all but the first label.
+/// Returns the whole name if the rest looks like a public suffix, such as `co.uk`.
 fn provider_of(host: &str) -> &str {
     let Some((_, rest)) = host.split_once('.').filter(|_| host.parse::<IpAddr>().is_err()) else {
         return host;
@@ -218,7 +218,7 @@ mod tests {
         tokio::time::advance(limits::PROVIDER_FIRST_PAUSE).await;
         let _bulk = permit(Urgency::Bulk).expect("the only connection");
         assert!(permit(Urgency::Bulk).is_err());
-        let _personal = permit(Urgency::Personal).expect("a further one");
+        let _personal = permit(Urgency::Personal).expect("personal mail gets an extra connection");
         assert!(permit(Urgency::Personal).is_err());
     }
 
@@ -235,7 +235,7 @@ mod tests {
         assert!(limited.retry_after >= limits::PROVIDER_FIRST_PAUSE, "{limited:?}");
         assert!(limited.reason.contains("421 4.7.0 Too many connections"), "{limited:?}");
         assert!(providers.permit("mx.other.example", Urgency::Personal).is_ok());
-        assert!(providers.permit("mx1.big.example", Urgency::Requested).is_ok(), "an administrator wants it");
+        assert!(providers.permit("mx1.big.example", Urgency::Requested).is_ok(), "a manual retry is exempt");
 
         tokio::time::advance(limits::PROVIDER_FIRST_PAUSE).await;
         let running = [permit().expect("one of two"), permit().expect("two of two")];
@@ -255,6 +255,6 @@ mod tests {
         for _ in 0..limits::PROVIDER_ACCEPTED * (2 + 3 + 4) {
             probe.accepted();
         }
-        assert!(providers.limited.lock().is_empty(), "as before");
+        assert!(providers.limited.lock().is_empty(), "the provider is no longer limited");
     }
 }

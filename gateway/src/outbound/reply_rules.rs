@@ -8,13 +8,13 @@ use serde::Deserialize;
 use crate::limits;
 use crate::smtp::codec::PeerReply;
 
-/// What a reply with a certain text asks for.
+/// A rule that maps replies which contain a certain text to an action.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplyRule {
     /// Part of the reply, codes included. Case is ignored.
     pub text: String,
-    /// What to do.
+    /// The action for matching replies.
     pub action: ReplyAction,
     /// How long to pause, for [`ReplyAction::Pause`].
     pub pause_seconds: Option<u64>,
@@ -25,13 +25,13 @@ pub struct ReplyRule {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReplyAction {
-    /// Give up.
+    /// Treat the failure as permanent.
     Fail,
-    /// Try again.
+    /// Treat the failure as temporary, and retry.
     Retry,
-    /// Try again, and send less to the provider.
+    /// Retry, and send less mail to the provider.
     Slow,
-    /// Try again, and send nothing to the provider for a while.
+    /// Retry, and send nothing to the provider for a while.
     Pause,
 }
 

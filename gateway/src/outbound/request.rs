@@ -15,11 +15,11 @@ use crate::smtp::client::OutgoingTransaction;
 /// A message for one destination.
 #[derive(Clone)]
 pub struct DeliveryRequest {
-    /// The destination.
+    /// The domain, relay host or mailbox server to deliver to.
     pub destination: Destination,
     /// The SMTP transaction; all its recipients belong to the destination.
     pub request: OutgoingTransaction,
-    /// The message.
+    /// The message, including the added header.
     pub content: Content,
     /// Called before the final dot is sent. Returns whether this node still has the claim on the queue entry.
     pub claim_check: Arc<ClaimCheck>,

@@ -72,7 +72,7 @@ pub struct Router {
 }
 
 impl Router {
-    /// Uses this resolver and these settings. Fails if a CA certificate of a route cannot be read.
+    /// Creates a router. Fails if a CA certificate of a route cannot be read.
     pub fn new(resolver: Resolver, config: &OutboundConfig) -> Result<Self, TlsError> {
         let own_name = config.host.trim_end_matches('.').to_owned();
         Ok(Self { resolver, rules: RouteRules::new(config)?, own_name, port: config.port })
@@ -118,7 +118,7 @@ impl Router {
             (None, Destination::Domain(MailDomain::Literal(address))) => {
                 let host = destination.to_string();
                 if !self.resolver.is_usable(*address) {
-                    let text = format!("no mail is sent to the address {host}");
+                    let text = format!("delivery to the address {host} is not allowed");
                     return Err(RouteError::Permanent { status: "5.1.2", text });
                 }
                 (all(MailHost { host, addresses: vec![*address] }), self.port)
@@ -137,7 +137,7 @@ impl Router {
         let hosts: Vec<RouteHost> = hosts.collect();
         if hosts.is_empty() {
             // The failure is temporary, because an operator can correct the route.
-            let text = "no mail host has an address of a family for which the route has a source address";
+            let text = "no mail host has an address in the same family as the route's source addresses";
             return Err(RouteError::Temporary { status: "4.4.4", text: text.into() });
         }
         Ok(MailRoute { hosts, is_complete })

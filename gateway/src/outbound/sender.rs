@@ -47,7 +47,7 @@ struct Inner {
 }
 
 impl Outbound {
-    /// Uses this resolver and these settings. Fails if a CA certificate of a route cannot be read.
+    /// Creates the sender. Fails if a CA certificate of a route cannot be read.
     pub fn new(resolver: Resolver, config: OutboundConfig) -> Result<Self, TlsError> {
         Self::with_times(resolver, config, limits::OUTBOUND_IDLE, limits::OUTBOUND_GREETING_TIMEOUT)
     }
@@ -92,7 +92,8 @@ impl Outbound {
         self.inner.sts.get_or_init(|| StsRoutes::new(policies));
     }
 
-    /// Verifies mail hosts by their TLSA records from now on, if the name servers of `resolver` validate answers.
+    /// Verifies mail hosts by their TLSA records from now on, if the name servers of `resolver` validate
+    /// DNSSEC.
     pub fn follow_tlsa_records(&self, resolver: Resolver) {
         self.inner.dane.get_or_init(|| DaneRoutes::new(resolver));
     }

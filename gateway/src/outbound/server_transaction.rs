@@ -18,7 +18,8 @@ pub(super) struct ServerMessage<'r> {
 }
 
 impl<'r> ServerMessage<'r> {
-    /// Converts the message to US-ASCII if it needs 8BITMIME or SMTPUTF8 and the server does not offer that extension.
+    /// Converts the message to US-ASCII if it needs 8BITMIME or SMTPUTF8 and the server does not offer that
+    /// extension.
     pub(super) async fn new(job: &'r DeliveryRequest, offers: &Extensions) -> Result<Self, ConnectionError> {
         let request = &job.request;
         let has_all = (request.body == BodyKind::SevenBit || offers.eight_bit_mime)
@@ -43,10 +44,10 @@ impl<'r> ServerMessage<'r> {
         let (request, offers) = (self.request, session.extensions());
         let refusal = |status, text| RecipientFailure::permanent(status, text, Some(label.to_owned()));
         if !offers.allows_size(self.content.octets()) {
-            results.fail_pending(&refusal("5.3.4", "the message is larger than the server takes"));
+            results.fail_pending(&refusal("5.3.4", "the message exceeds the server's size limit"));
         }
         if !offers.smtp_utf8 {
-            let refusal = refusal("5.6.7", "the server takes no UTF-8 addresses");
+            let refusal = refusal("5.6.7", "the server does not support UTF-8 addresses");
             let sender_needs = request.sender.as_ref().is_some_and(|sender| !sender.is_ascii());
             for index in results.pending().collect::<Vec<_>>() {
                 if sender_needs || !request.recipients[index].address.is_ascii() {

@@ -40,7 +40,7 @@ impl ClientStream {
         }
     }
 
-    /// Writes all of `output`; fails with `TimedOut` if the server takes longer for a block than RFC 5321 allows.
+    /// Writes all of `output`. Fails with `TimedOut` if a block takes longer than RFC 5321 allows.
     pub(super) async fn write(&mut self, output: &[u8]) -> io::Result<()> {
         match self {
             Self::Plain(stream) => write_all(stream, output).await,

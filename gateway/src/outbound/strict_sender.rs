@@ -1,4 +1,5 @@
-//! Connects to a mail host like a sender that requires TLS with a valid certificate, to test an installation from outside.
+//! Tests an installation from outside: connects to a mail host like a sender that requires TLS with a valid
+//! certificate.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -21,7 +22,7 @@ pub struct StrictSender {
 }
 
 impl StrictSender {
-    /// `authority`: PEM file with CA certificates that are trusted in addition to the system's.
+    /// Creates a client that trusts the system's CAs and the CAs in the PEM file `authority`.
     pub fn new(helo_name: String, authority: Option<PathBuf>) -> Result<Self, TlsError> {
         let config = RouteConfig {
             domains: DomainPattern::All,

@@ -102,7 +102,7 @@ fn allowed(route: &MailRoute, policy: &Policy, domain: &str) -> Result<MailRoute
         false => Ok(MailRoute { is_complete: route.is_complete && hosts.len() == route.hosts.len(), hosts }),
         true => Err(RouteError::Temporary {
             status: "4.7.5",
-            text: format!("the MTA-STS policy of {domain} has none of its mail hosts"),
+            text: format!("the MTA-STS policy of {domain} lists none of the domain's mail hosts"),
         }),
     }
 }

@@ -340,7 +340,7 @@ async fn pooled_connection_closes_after_timeout_and_on_shutdown() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(60), said).await.expect("in time");
+        tokio::time::timeout(Duration::from_secs(60), said).await.expect("QUIT arrives within 60 s");
     };
     let drain = Drain::new();
     drain.spawn(outbound.clone().close_idle_connections(drain.clone()));

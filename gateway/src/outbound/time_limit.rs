@@ -8,7 +8,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::limits;
 
-/// The deadline of the delivery has passed, or too many others are slow.
+/// The deadline of the delivery has passed, or the delivery is slow and the limit of slow deliveries is
+/// reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the server is too slow")]
 pub(super) struct TooSlow;
@@ -47,8 +48,8 @@ pub(super) struct TimeLimit<'s> {
 }
 
 impl TimeLimit<'_> {
-    /// Runs a part of the delivery. Returns [`TooSlow`] after the deadline, or if the delivery is
-    /// slow while too many others are.
+    /// Runs a part of the delivery. Returns [`TooSlow`] after the deadline, or if the delivery becomes slow
+    /// and no permit for slow deliveries is free.
     pub(super) async fn run<T, E: From<TooSlow>>(
         &mut self,
         part: impl Future<Output = Result<T, E>>,

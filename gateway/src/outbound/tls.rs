@@ -18,13 +18,13 @@ pub fn opportunistic() -> Result<Arc<ClientConfig>, rustls::Error> {
     with_verifier(AnyCertificate { provider: crate::net::crypto_provider(), checks_signature: false })
 }
 
-/// Returns the configuration for a caller that verifies the certificate after the handshake. The server must prove that
-/// it has the certificate's key.
+/// Returns the configuration for a caller that verifies the certificate after the handshake. The server must
+/// prove that it has the certificate's key.
 pub(super) fn verified_later() -> Result<Arc<ClientConfig>, rustls::Error> {
     with_verifier(AnyCertificate { provider: crate::net::crypto_provider(), checks_signature: true })
 }
 
-/// Returns the configuration for servers with certificates that this verifier checks.
+/// Returns a configuration that checks server certificates with `verifier`.
 pub(super) fn with_verifier(
     verifier: impl ServerCertVerifier + 'static,
 ) -> Result<Arc<ClientConfig>, rustls::Error> {

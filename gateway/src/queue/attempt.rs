@@ -207,7 +207,7 @@ impl Worker {
             }
             let last = recipient.last_failure.take();
             let reason = last.as_ref().map_or("no attempt succeeded", |failure| failure.text.as_str());
-            let text = format!("not delivered in time; last: {reason}");
+            let text = format!("delivery time expired; last error: {reason}");
             recipient.last_failure = Some(LastFailure {
                 at: last.as_ref().map_or_else(Timestamp::now, |failure| failure.at),
                 status: "5.4.7".into(),
@@ -320,8 +320,8 @@ impl Worker {
     }
 }
 
-/// Returns the recipients to try now. These are normally the recipients that are due. If the entry was made
-/// due earlier than any of its recipients, they are all recipients without a final result.
+/// Returns the recipients to try now, which are normally the recipients that are due. If none is due because
+/// the entry was made due early, returns all recipients without a final result.
 fn recipients_to_try(envelope: &Envelope, now: Timestamp) -> Vec<usize> {
     let left = || (0..envelope.recipients.len()).filter(|at| !envelope.recipients[*at].is_final());
     let due: Vec<usize> = left().filter(|at| envelope.recipients[*at].next_attempt <= now).collect();

@@ -23,7 +23,7 @@ use crate::smtp::codec::parameter::{BodyKind, DsnReturn, Notify};
 use crate::trace::steps;
 
 /// The reason that a DSN to another system gives if delivery failed at the target of a forwarding address.
-const FORWARD_FAILED: &str = "the address sends its mail on, and that failed";
+const FORWARD_FAILED: &str = "the address forwards its mail, and forwarding failed";
 
 /// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
 /// of the message. The result is empty for the null sender. No failure is reported for a message that a
@@ -135,8 +135,8 @@ impl Worker {
     }
 
     /// Returns the DKIM-Signature fields of a report. The report's From address is at this server's host
-    /// name, so the report is signed by the closest domain above that name. DMARC accepts this signature as
-    /// aligned (RFC 7489 §3.1.1). The result is empty if that domain is not served here.
+    /// name. The signing domain is that name or its closest parent domain that can sign here. DMARC accepts
+    /// this signature as aligned (RFC 7489 §3.1.1). The result is empty if there is no such domain.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();

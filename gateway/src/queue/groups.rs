@@ -27,7 +27,7 @@ use crate::smtp::codec::SmtpAddress;
 use crate::smtp::codec::parameter::Notify;
 use crate::trace::steps;
 
-/// Position after all members: nothing is left to do.
+/// A cursor that sorts after all members. It marks the group as finished.
 const ALL_MEMBERS: &str = "\u{10ffff}";
 
 /// A message on its way to the members of a group.
@@ -35,7 +35,7 @@ struct Mailing<'a> {
     group: &'a AddressGroup,
     /// The message as members get it, without the envelope's added header.
     message: Bytes,
-    /// Its new body, if it differs from the original.
+    /// The newly stored body, if `message` differs from the original.
     staged: Option<StagedBody>,
     /// Set if the group is a mailing list.
     list: Option<ListSender>,
@@ -58,8 +58,8 @@ struct MemberEntry {
 }
 
 impl Worker {
-    /// Sends the message on to the members of the groups among the recipients at these positions, and returns the other
-    /// positions. `None` if the claim is lost.
+    /// Distributes the message to the members of each recipient in `positions` that is a group. Returns the
+    /// positions of the other recipients, or `None` if the claim is lost.
     pub(super) async fn expand_groups(
         &self,
         claim: &Claim,
@@ -74,7 +74,8 @@ impl Worker {
             let address =
                 recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
             let group = match address {
-                // While the directory does not answer, the outbound delivery postpones addresses that may be local.
+                // A failed lookup counts as no group. Outbound delivery postpones addresses that may be local
+                // while the directory is unavailable.
                 Some(address) => self.inner.parts.directory.group(&address).await.ok().flatten(),
                 None => None,
             };
@@ -201,7 +202,8 @@ impl Worker {
         let parts = &self.inner.parts;
         let mut seen = HashSet::new();
         if !group.is_list {
-            // A member that is on hold for another address gets the message, unless it is junk for the group too.
+            // A member may already be a recipient through another address, and be on hold. That member still
+            // gets the message, unless the message is junk for the group too.
             let is_junk = envelope.is_junk(group.domain);
             let served = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
             seen.extend(served.map(identity));
@@ -237,7 +239,8 @@ impl Worker {
         Ok((recipients, restricted))
     }
 
-    /// Creates a queue entry for some members, and runs their scripts. `None` if all of them reject the message.
+    /// Creates a queue entry for some members, and runs their scripts. Returns `None` if all of these members
+    /// reject the message.
     async fn member_entry(
         &self,
         claim: &Claim,
@@ -264,7 +267,7 @@ impl Worker {
         Ok(Some(MemberEntry { entry, envelope: request.envelope, follow_ups }))
     }
 
-    /// Adds the entries, and saves the progress of the original one, which holds a reference to the body.
+    /// Adds the entries, and saves the progress of the original entry, which holds a reference to the body.
     async fn commit_entries(
         &self,
         claim: &Claim,
@@ -286,7 +289,8 @@ impl Worker {
         commit.await
     }
 
-    /// Makes the entry findable by its recipients, and names the message that it comes from.
+    /// Records a member entry in the message trace, with its recipients as search terms and with the id of
+    /// the original message.
     fn record_member_entry(&self, original: QueueId, id: QueueId, envelope: &Envelope) {
         let shown = &envelope.recipients[..envelope.recipients.len().min(limits::TRACE_RECIPIENTS)];
         let names: Vec<_> = shown.iter().map(|recipient| recipient.address.to_string()).collect();

@@ -65,7 +65,7 @@ impl WorkerConfig {
     }
 }
 
-/// What the worker needs.
+/// The stores and services that the worker uses.
 #[derive(Clone)]
 pub struct WorkerParts {
     /// The metadata store.
@@ -108,7 +108,7 @@ pub(super) struct Inner {
 }
 
 impl Worker {
-    /// Uses the stores of this node.
+    /// Creates a worker. It processes nothing until [`Self::run`] is called.
     pub fn new(parts: WorkerParts, config: &WorkerConfig) -> Self {
         let entries = config.entries.max(1);
         let (schedule, signers) = (config.schedule(), SignerCache::default());

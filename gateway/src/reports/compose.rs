@@ -43,7 +43,8 @@ impl ReportContext<'_> {
     }
 }
 
-/// Adds up the counts of equal observations from several nodes. Returns the most frequent observations.
+/// Adds up the counts of equal observations from several nodes. Keeps the first `REPORT_ROWS` distinct
+/// observations, and returns them with the most frequent first.
 pub(super) fn add_up<T: Eq + Hash>(rows: Vec<(T, u64)>) -> Vec<(T, u64)> {
     let mut sums: HashMap<T, u64> = HashMap::new();
     for (row, count) in rows {

@@ -63,7 +63,7 @@ mod tests {
         let counter = OperationId::derived(&[b"reports for domain", &1_u64.to_be_bytes()]);
         let earlier = (most - 1) * REPORT_LEAST_OCTETS as i64;
         SharedCounters::new(database.clone()).add(&[(counter, earlier)]).await.expect("counted");
-        receive(&database, DomainId(1), message.clone()).await.expect("the last one");
+        receive(&database, DomainId(1), message.clone()).await.expect("still within the limit");
         let refused = receive(&database, DomainId(1), message.clone()).await;
         assert!(matches!(refused, Err(ReceiveError::TooMany)), "{refused:?}");
         receive(&database, DomainId(2), message).await.expect("another domain");

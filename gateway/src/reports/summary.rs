@@ -16,7 +16,7 @@ use crate::limits::{REPORT_REPORTERS, REPORT_SOURCES};
 /// What other mail systems have reported about mail from one IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DmarcSource {
-    /// The address.
+    /// The IP address that the messages came from.
     pub source: IpAddr,
     /// Number of messages.
     pub messages: u64,
@@ -54,8 +54,8 @@ pub struct TlsResult {
     pub reporters: BTreeSet<String>,
 }
 
-/// Returns the source addresses in the DMARC reports of recent days, sorted by number of messages, highest
-/// first. `selects` chooses the domains to include.
+/// Returns the source addresses in the DMARC reports that are at most `age` old, sorted by number of
+/// messages, highest first. `selects` chooses the domains to include.
 pub async fn dmarc_sources(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,
@@ -84,7 +84,7 @@ pub async fn dmarc_sources(
     Ok(sources)
 }
 
-/// Returns the results in the TLS reports of the last days, the most frequent first.
+/// Returns the results in the TLS reports that are at most `age` old, the most frequent first.
 pub async fn tls_results(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,

@@ -88,7 +88,7 @@ impl Lookups<'_> {
             let answered = match chain.questions[script] > SIEVE_QUESTIONS {
                 true => {
                     let reason =
-                        format!("more than {SIEVE_QUESTIONS} included scripts, duplicate and list tests");
+                        format!("more than {SIEVE_QUESTIONS} lookups by include, duplicate and :list");
                     Err(ScriptError::new(1, reason))
                 }
                 false => self.answer(question, &mut chain.answers).await?,

@@ -31,7 +31,7 @@ pub struct MailFilter {
 }
 
 impl MailFilter {
-    /// Uses these stores. `host` is this server's name.
+    /// Creates a filter. `host` is this server's name.
     pub fn new(directory: Directory, mail: MailStore, deliverer: Deliverer, host: DomainName) -> Self {
         Self { directory, mail, deliverer, host }
     }
@@ -191,8 +191,8 @@ impl MailFilter {
         Ok(())
     }
 
-    /// Returns the sender that a return path stands for, and the domain of the path; `None` if this
-    /// installation did not create it.
+    /// Returns the sender that a return path stands for, and the domain of the path. Returns `None` if this
+    /// installation did not create the path, or if the path has expired.
     pub async fn original_sender(&self, path: &SmtpAddress) -> Result<Option<(SmtpAddress, DomainId)>> {
         let MailDomain::Name(name) = path.domain() else { return Ok(None) };
         let Some(domain) = self.directory.domain(name).await? else { return Ok(None) };
@@ -232,8 +232,9 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
     Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
 }
 
-/// Adds those of the `new` recipients that do not receive the message yet. The recipient at position `from`
-/// is the one that forwards it to them. A new recipient replaces one that is on hold as junk.
+/// Adds the recipients in `new` that do not receive the message yet. `from` is the position of the recipient
+/// that forwards the message to them. If a new recipient is already present but on hold as junk, it replaces
+/// the held recipient.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     let mut recipients = Vec::new();
     for recipient in new {

@@ -174,7 +174,7 @@ impl MailFilter {
         self.send(received, message.author, &to, message.compose()).await
     }
 
-    /// Tells the owner that a script has failed, at most once a day for each version of the script's text.
+    /// Notifies the owner that a script has failed, at most once a day for the same script text and error.
     async fn report_failure(&self, received: &Received, name: &str, text: &str, error: &str) -> Result<()> {
         let account = &received.account;
         let id = account.id.0.to_be_bytes();

@@ -117,7 +117,7 @@ impl Plan<'_> {
         decision: &mut Decision,
     ) -> Result<std::result::Result<(), String>> {
         let Ok(target) = address.parse::<SmtpAddress>() else {
-            return Ok(Err(format!("redirect: {address:?} is no mail address")));
+            return Ok(Err(format!("redirect: {address:?} is not a mail address")));
         };
         let section = &self.arrival.message[..header::length(&self.arrival.message)];
         let is_loop = received::was_delivered_to(section, &self.account.address)

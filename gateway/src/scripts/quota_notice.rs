@@ -1,4 +1,4 @@
-//! Tells users that their mailboxes are almost full, before mail to them is refused.
+//! Warns users that their mailboxes are almost full, before mail to them is refused.
 
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ impl MailFilter {
         }
         let text = format!(
             "{} of {} MB of your mailbox are used. Delete what you do not need, and empty the trash; or ask your \
-             administrator for more room.\n\nOnce it is full, mail to you is delayed, and returned to its senders after \
-             some days.\n",
+             administrator for more space.\n\nOnce your mailbox is full, mail to you is delayed, and \
+             returned to its senders after a few days.\n",
             used / 1_000_000,
             quota / 1_000_000
         );

@@ -22,7 +22,7 @@ use crate::smtp::codec::{MailDomain, SmtpAddress};
 /// Maximum length of a local part (RFC 5321 §4.5.3.1.1).
 const LOCAL_PART_OCTETS: usize = 64;
 const SECONDS_PER_DAY: i64 = 86_400;
-/// Days are counted modulo this.
+/// The day in an SRS address is counted modulo this number, so that it fits into two base32 characters.
 const DAYS: i64 = 1024;
 const BASE32: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 
@@ -43,8 +43,8 @@ pub enum ReturnPath {
     Stored(SmtpAddress, OperationId),
 }
 
-/// Gives mail from other systems a return path in this installation's domain if it is forwarded to remote
-/// recipients and has none yet. The path is valid for [`RETURN_PATH_DAYS`] from `now`.
+/// Gives forwarded mail from other systems a return path in this installation's domain, unless the mail
+/// already has one. The path is valid for [`RETURN_PATH_DAYS`] from `now`.
 pub async fn rewrite(
     directory: &Directory,
     database: &Database,
@@ -120,7 +120,7 @@ impl ReturnPaths<'_> {
         Some(ReturnPath::Stored(address(&local)?, stored_sender(&local)?))
     }
 
-    /// Returns the sender that a local part stands for; `None` if the hash is wrong or too old.
+    /// Returns the sender that a local part stands for; `None` if the hash is wrong or the path has expired.
     pub fn original(&self, local_part: &str) -> Option<SmtpAddress> {
         let (hash, rest) = local_part.get(5..).filter(|_| is_marked(local_part))?.split_once('=')?;
         if !self.hash(rest, 6).eq_ignore_ascii_case(hash) {

@@ -42,8 +42,8 @@ pub struct Indexer {
 }
 
 impl Indexer {
-    /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files and
-    /// office documents.
+    /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
+    /// and office documents.
     pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
         Self { store, documents }
     }

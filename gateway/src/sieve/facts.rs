@@ -13,7 +13,7 @@ use super::script::Script;
 pub struct Facts<'a> {
     /// Header fields that this server adds in front of the message.
     pub added_header: &'a [u8],
-    /// The message.
+    /// The message, without `added_header`.
     pub message: &'a [u8],
     /// The reverse-path; empty for the null reverse-path.
     pub sender: &'a str,
@@ -51,7 +51,7 @@ pub struct Folder {
 pub enum Question {
     /// The text of an included script.
     Script {
-        /// Whether the script is shared by all accounts.
+        /// Whether the script belongs to the account's domain (`:global`) and not to the account.
         is_global: bool,
         /// The script's name.
         name: String,
@@ -74,7 +74,7 @@ pub struct DuplicateKey {
 /// Values to look up in an address list.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ListQuery {
-    /// The list.
+    /// The address list to search.
     pub list: AddressList,
     /// The values: addresses with or without display names, or any other text. There are at most
     /// [`SIEVE_LIST_VALUES`].

@@ -28,7 +28,7 @@ pub(super) fn new_name(wanted: &str) -> String {
     canonical(&if is_dotted { decoded.replace('.', "/") } else { decoded })
 }
 
-/// INBOX is the only name whose case does not matter (RFC 9051 §5.1).
+/// Converts a leading INBOX to upper case. It is the only case-insensitive name (RFC 9051 §5.1).
 fn canonical(name: &str) -> String {
     match split_inbox(name) {
         Some((_, rest)) => format!("INBOX/{rest}"),

@@ -74,8 +74,8 @@ impl Comparator {
         }
     }
 
-    /// Returns the text in which equal characters have equal octets. Case is ignored beyond ASCII too: a
-    /// rule for `müller` is meant for `MÜLLER` as well.
+    /// Normalizes the text, so that characters that compare equal have equal octets. Case is also ignored for
+    /// non-ASCII characters, because a rule for `müller` is meant for `MÜLLER` as well.
     pub(super) fn fold(self, text: &str) -> String {
         match self {
             Self::Octet => text.into(),
@@ -123,8 +123,8 @@ fn elements(pattern: &str) -> Vec<Element> {
     elements
 }
 
-/// Matches a whole value against a pattern with `*` and `?`. Returns the value, then what each wildcard
-/// stands for; each takes as little as possible (RFC 5229 §3.2).
+/// Matches a whole value against a pattern with `*` and `?`. Returns the value, followed by the text that
+/// each wildcard has matched. Each `*` matches as little as possible (RFC 5229 §3.2).
 pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> Option<Vec<String>> {
     let elements = elements(pattern);
     let text: Vec<char> = value.chars().collect();

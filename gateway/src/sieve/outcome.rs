@@ -73,7 +73,7 @@ pub struct Reply {
     pub addresses: Vec<String>,
     /// Whether `text` begins with a MIME header.
     pub is_mime: bool,
-    /// The text.
+    /// The body of the reply, with variables expanded.
     pub text: String,
 }
 

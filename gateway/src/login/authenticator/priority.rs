@@ -23,7 +23,7 @@ impl Shared {
         if !self.passwords.is_contended() {
             return CheckPriority::Low(rank);
         }
-        // The throttle knows only the logins on this node since the node started. The history covers all nodes.
+        // The throttle knows only this node's logins since it started. The history covers all nodes.
         let history = match &claim.account {
             Some(account) => self.recent_logins.stored(account.id).await,
             None => LoginHistory::default(),
@@ -31,8 +31,8 @@ impl Shared {
         if has_source(&history, claim.source) {
             return CheckPriority::High;
         }
-        // A missing hint counts as 0. So the same share of wrong passwords matches for every login name, and the
-        // response times do not show which accounts exist.
+        // A missing hint counts as 0. A wrong password is then equally likely to match for every login name,
+        // so response times do not reveal which accounts exist.
         let matches = self.stores_hints && claim.stored_hint == history.password_hint.unwrap_or(0);
         if matches && rank.failures < limits::STORED_HINT_FAILURES {
             rank.likelihood = rank.likelihood.min(Likelihood::Possible);

@@ -40,8 +40,8 @@ impl Authenticator {
     }
 
     /// Checks now whether SCRAM can be offered. It is offered only if it works for all passwords, since a
-    /// client that fails with SCRAM does not try another mechanism. `known` is an account without keys that
-    /// the previous check found.
+    /// client that fails with SCRAM does not try another mechanism. If the previous check found an account
+    /// without keys, `known` holds the id of that account.
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
         let is_ready = match self.shared.external.is_empty() {
             true => self.shared.directory.has_all_scram_keys(known).await,
@@ -51,7 +51,7 @@ impl Authenticator {
         };
         match is_ready {
             Ok(is_ready) => self.shared.offers_scram.store(is_ready, Ordering::Relaxed),
-            Err(error) => tracing::debug!(%error, "cannot check the keys for SCRAM"),
+            Err(error) => tracing::debug!(%error, "cannot check whether all passwords have SCRAM keys"),
         }
     }
 
@@ -221,7 +221,7 @@ impl Shared {
             };
             let added = timeout(limits::HASH_REPLACEMENT_TIMEOUT, shared.directory.update_account(id, add));
             if !matches!(added.await, Ok(Ok(_))) {
-                tracing::debug!(account = %address, "keys for SCRAM not stored, the next login tries again");
+                tracing::debug!(account = %address, "cannot store SCRAM keys, retrying at the next login");
             }
         });
     }

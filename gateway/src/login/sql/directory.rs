@@ -71,7 +71,7 @@ impl SqlDirectory {
             let reason = match timeout(limits::SQL_TIMEOUT, ask).await {
                 Ok(Ok(hash)) => return Ok(hash),
                 Ok(Err(reason)) => reason,
-                Err(_) => "no answer in time".to_owned(),
+                Err(_) => "timed out".to_owned(),
             };
             tracing::warn!(%server, reason, "cannot read a password hash from an SQL server");
         }
@@ -138,6 +138,6 @@ mod tests {
         let address = "ann@a.example".parse().expect("an address");
         let results = join_all((0..10 * limits::SQL_CONNECTIONS).map(|_| directory.hash(&address))).await;
         assert!(results.iter().all(|result| matches!(result, Err(PasswordError::Unchecked))));
-        assert_eq!(began.elapsed().as_secs(), 2 * limits::SQL_TIMEOUT.as_secs(), "once for each server");
+        assert_eq!(began.elapsed().as_secs(), 2 * limits::SQL_TIMEOUT.as_secs(), "one timeout per server");
     }
 }

@@ -59,7 +59,7 @@ impl MySql {
             && let Some(mut row) = rows.next().await.map_err(|error| error.to_string())?
         {
             // The driver's error is dropped, because it contains the column's value.
-            found.push(row.take_opt(0).and_then(Result::ok).ok_or("the first column is no text")?);
+            found.push(row.take_opt(0).and_then(Result::ok).ok_or("the first column is not text")?);
         }
         Ok(found)
     }

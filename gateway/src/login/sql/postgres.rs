@@ -87,7 +87,7 @@ async fn start_tls(
 ) -> std::io::Result<TlsStream<TcpStream>> {
     stream.write_all(&SSL_REQUEST).await?;
     if stream.read_u8().await? != b'S' {
-        return Err(std::io::Error::other("the server does not offer it"));
+        return Err(std::io::Error::other("not supported by the server"));
     }
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
     TlsConnector::from(tls.clone()).connect(name, stream).await

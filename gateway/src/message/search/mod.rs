@@ -29,6 +29,6 @@ pub use text_needle::{TextMatch, TextNeedle};
 /// Version of the searchable text. Raise it with every change that makes a message's text differ: index data
 /// of other versions is then ignored and rebuilt.
 pub const TEXT_VERSION: u8 = 2;
-/// Versions of the index that are still searched while it is rebuilt. Version 1 differs only in lacking the
-/// text of documents.
+/// Text versions that are still searched while the index is rebuilt. Version 1 differs only in that it lacks
+/// the text of documents.
 pub const SEARCHED_TEXT_VERSIONS: std::ops::RangeInclusive<u8> = 1..=TEXT_VERSION;

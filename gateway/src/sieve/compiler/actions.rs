@@ -86,7 +86,7 @@ fn redirect(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     }
     let copy = scope.tag(arguments, "copy", &["copy"])?;
     if scope.tag(arguments, "list", &["extlists"])? {
-        return Err(arguments.error("the members of address lists cannot be listed: use a group"));
+        return Err(arguments.error("cannot redirect to an address list: use a group"));
     }
     let address = text(scope, arguments, "the address")?;
     if address.is_constant() && !is_address(&address.source) {
@@ -191,7 +191,7 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<C
     if !scope.has("enotify") {
         let method = arguments.tagged_string("method")?;
         if method.is_some_and(|method| !method.eq_ignore_ascii_case("mailto")) {
-            return Err(arguments.error("the only method is mailto"));
+            return Err(arguments.error("only the mailto method is supported"));
         }
         let id = scope.tagged_text(arguments, "id")?;
         let importance = draft_importance(arguments)?.map(|importance| importance.to_string());
@@ -206,7 +206,7 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<C
     let method = text(scope, arguments, "the method")?;
     let is_mail = method.source.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("mailto:"));
     if method.is_constant() && !is_mail {
-        return Err(ScriptError::new(node.line, "notify: the only method is mailto"));
+        return Err(ScriptError::new(node.line, "notify: only the mailto method is supported"));
     }
     let notify = Notify { from, importance, message, method, id: None, has_marks: false };
     Ok(Command::Notify(Box::new(notify)))

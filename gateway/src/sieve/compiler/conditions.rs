@@ -27,7 +27,7 @@ pub(super) fn test(scope: &mut Scope, node: &Node) -> Result<Test> {
             arguments.finish()?;
             return several(scope, node);
         }
-        _ if !node.tests.is_empty() => return Err(arguments.error("contains no other test")),
+        _ if !node.tests.is_empty() => return Err(arguments.error("cannot contain another test")),
         "true" => Test::Constant(true),
         "false" => Test::Constant(false),
         "ihave" => ihave(scope, &mut arguments)?,
@@ -70,7 +70,7 @@ pub(super) fn test(scope: &mut Scope, node: &Node) -> Result<Test> {
 /// extension is never checked.
 fn several(scope: &mut Scope, node: &Node) -> Result<Test> {
     if node.tests.is_empty() {
-        return Err(ScriptError::new(node.line, format!("{}: needs tests", node.name)));
+        return Err(ScriptError::new(node.line, format!("{}: needs a list of tests", node.name)));
     }
     // One test with this value decides the whole result: true for `anyof`, false for `allof`.
     let decisive = node.name == "anyof";

@@ -56,14 +56,14 @@ fn condition(scope: &mut Scope, nodes: &[Node]) -> Result<Command> {
     for node in nodes {
         let arguments = Arguments::new(node);
         if has_else {
-            return Err(arguments.error("follows else"));
+            return Err(arguments.error("cannot follow else"));
         }
         let Some(commands) = &node.block else { return Err(arguments.error("needs a block in braces")) };
         // `ihave` extends the scope of its own block only.
         let mut inner = scope.clone();
         let test = match (node.name.as_str(), &node.tests[..]) {
             ("else", []) => Test::Constant(true),
-            ("else", _) => return Err(arguments.error("has no test")),
+            ("else", _) => return Err(arguments.error("cannot have a test")),
             (_, [test]) => conditions::test(&mut inner, test)?,
             _ => return Err(arguments.error("needs one test")),
         };
@@ -89,7 +89,7 @@ fn for_every_part(scope: &Scope, node: &Node) -> Result<Command> {
     let name = arguments.tagged_string("name")?.map(String::from);
     let Some(commands) = &node.block else { return Err(arguments.error("needs a block in braces")) };
     if !node.tests.is_empty() {
-        return Err(arguments.error("has no test"));
+        return Err(arguments.error("cannot have a test"));
     }
     arguments.finish()?;
     let mut inner = scope.clone();
@@ -120,7 +120,7 @@ fn command(scope: &mut Scope, node: &Node) -> Result<Command> {
         return error(format!("{}: a semicolon is missing before {}", node.name, test.name));
     }
     if node.block.is_some() {
-        return error(format!("{}: has no block", node.name));
+        return error(format!("{}: cannot have a block", node.name));
     }
     match node.name.as_str() {
         "stop" | "return" => {
@@ -135,7 +135,7 @@ fn command(scope: &mut Scope, node: &Node) -> Result<Command> {
         "include" => include(scope, node),
         "global" => actions::global(scope, node),
         "require" => error("require: must be at the beginning of the script".into()),
-        "elsif" | "else" => error(format!("{}: has no if before it", node.name)),
+        "elsif" | "else" => error(format!("{}: must follow if or elsif", node.name)),
         name => match actions::action(scope, node)? {
             Some(command) => Ok(command),
             None => error(format!("unknown command {name}")),

@@ -205,7 +205,7 @@ impl Scope {
         }
         let is_numeric = comparator == Comparator::AsciiNumeric;
         if is_numeric && matches!(match_type, MatchType::Contains | MatchType::Matches | MatchType::Regex) {
-            return Err(arguments.error("i;ascii-numeric compares whole numbers only"));
+            return Err(arguments.error("i;ascii-numeric does not support :contains, :matches or :regex"));
         }
         Ok(Matching { match_type, comparator, keys: Vec::new() })
     }

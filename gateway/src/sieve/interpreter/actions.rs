@@ -135,7 +135,7 @@ impl State<'_> {
             return Err(Stop::Failed(format!("more than {SIEVE_REDIRECTS} redirects")));
         }
         if !address.contains('@') || address.contains(char::is_whitespace) {
-            return Err(Stop::Failed(format!("redirect: {address:?} is no mail address")));
+            return Err(Stop::Failed(format!("redirect: {address:?} is not a mail address")));
         }
         let edits = self.outcome.edits.len();
         self.add(Action::Redirect { address, edits })
@@ -209,7 +209,7 @@ impl State<'_> {
     fn notify(&mut self, notify: &Notify) -> Step<()> {
         let method = self.expand(&notify.method);
         if !is_mailto(&method) {
-            return Err(Stop::Failed(format!("notify: {method:?} is no mailto address")));
+            return Err(Stop::Failed(format!("notify: {method:?} is not a mailto address")));
         }
         let importance = notify.importance.as_ref().map(|importance| self.expand(importance));
         let importance = match importance.as_deref().map(str::trim) {
@@ -257,7 +257,7 @@ impl State<'_> {
 
     fn edit(&mut self, edit: HeaderEdit) -> Step<()> {
         if self.outcome.edits.len() >= SIEVE_HEADER_EDITS {
-            return Err(Stop::Failed(format!("more than {SIEVE_HEADER_EDITS} changes of the header")));
+            return Err(Stop::Failed(format!("more than {SIEVE_HEADER_EDITS} header changes")));
         }
         self.work(4096)?;
         self.header.apply(&edit);
@@ -275,7 +275,7 @@ impl State<'_> {
         }
         let value = value.split(['\r', '\n', '\0']).map(str::trim).collect::<Vec<_>>().join(" ");
         if value.len() > FIELD_VALUE_OCTETS {
-            return Err(Stop::Failed(format!("addheader: a value longer than {FIELD_VALUE_OCTETS} octets")));
+            return Err(Stop::Failed(format!("addheader: value exceeds {FIELD_VALUE_OCTETS} octets")));
         }
         self.edit(HeaderEdit::Add { last, name, value: value.trim().to_owned() })
     }

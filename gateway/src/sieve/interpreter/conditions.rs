@@ -118,7 +118,7 @@ impl<'a> State<'a> {
         self.matches(matching, &values, true)
     }
 
-    /// Compares each value with each key. Sets the match variables if `captures`.
+    /// Compares each value with each key. If `captures` is set, a match also sets the match variables.
     pub(super) fn matches<V: AsRef<str>>(
         &mut self,
         matching: &Matching,

@@ -118,7 +118,7 @@ impl State<'_> {
             Command::Include(include) => self.include(include),
             Command::Global(names) => {
                 if let Some(name) = names.iter().find(|name| self.frame.variables.contains_key(*name)) {
-                    return Err(Stop::Failed(format!("global: the variable {name} has a value already")));
+                    return Err(Stop::Failed(format!("global: the variable {name} already has a value")));
                 }
                 self.frame.global.extend(names.iter().cloned());
                 Ok(Flow::Next)

@@ -62,7 +62,7 @@ impl Fixture {
         let (_, step) = Exchange::start(mechanism, Some(format!("n,,{bare}").as_bytes()));
         let mut next = self.next(step, source).await?;
         let first = String::from_utf8(next.text.clone()).expect("UTF-8");
-        let value = |name: &str| first.split(',').find_map(|part| part.strip_prefix(name)).expect("there");
+        let value = |name: &str| first.split(',').find_map(|part| part.strip_prefix(name)).expect("found");
         let salt = STANDARD.decode(value("s=")).expect("base64");
         let rounds: NonZeroU32 = value("i=").parse().expect("a number");
         let mut salted = [0; 32];
@@ -96,7 +96,7 @@ impl Fixture {
         let Step::Credentials(credentials) = step else { panic!("{step:?}") };
         match self.authenticator.authenticate(&credentials, source, Protocol::Imap).await? {
             Accepted::Continue(next) => Ok(next),
-            Accepted::Account(account, _) => panic!("too early: {account:?}"),
+            Accepted::Account(account, _) => panic!("logged in too early: {account:?}"),
         }
     }
 
@@ -117,7 +117,7 @@ async fn scram_works_after_first_login_with_password() {
     let fixture = Fixture::new().await;
     assert!(!fixture.is_offered().await);
     let refused = fixture.scram("ann", "right", HOME).await.map(|account| account.id);
-    assert_eq!(refused, Err(LoginError::Unavailable), "a right password is never called wrong");
+    assert_eq!(refused, Err(LoginError::Unavailable), "missing keys are a temporary failure");
     fixture.log_in_once().await;
     assert!(fixture.is_offered().await);
     for login in ["ann", "ANN@A.example"] {
@@ -139,7 +139,7 @@ async fn scram_keys_end_with_their_password() {
     };
     let changed =
         fixture.directory.update_account(fixture.account().await.id, change).await.expect("updated");
-    assert_eq!(changed.scram.len(), 1, "those of the former password are removed");
+    assert_eq!(changed.scram.len(), 1, "the keys of the old password are removed");
     assert!(fixture.is_offered().await);
     assert!(fixture.scram("ann", "new", HOME).await.is_ok());
     assert_eq!(fixture.scram("ann", "right", HOME).await.map(drop), Err(LoginError::Invalid));
@@ -191,7 +191,7 @@ async fn app_passwords_work_with_scram() {
         restrictions: Restrictions::default(),
     };
     fixture.directory.put_app_password(account.id, &old).await.expect("stored");
-    assert!(!fixture.is_offered().await, "it has no keys");
+    assert!(!fixture.is_offered().await, "the app password has no SCRAM keys");
     assert_eq!(fixture.scram("ann", password.expose(), HOME).await.map(drop), Err(LoginError::Invalid));
     fixture.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
     let stored = async || fixture.directory.app_passwords(account.id).await.expect("reads").remove(0);

@@ -131,7 +131,7 @@ async fn respond(
     Ok(Response::builder().status(status).header("location", "/elsewhere").body(text).expect("valid"))
 }
 
-/// Creates ann@a.example.
+/// Creates an authenticator with these providers and the account ann@a.example.
 async fn authenticator(identity_providers: Vec<IdentityProviderConfig>) -> Authenticator {
     let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
     directory.create_domain(NewDomain::named("a.example".parse().expect("name"))).await.expect("made");
@@ -207,7 +207,7 @@ async fn token_reaches_only_provider_of_its_login() {
     assert_eq!(
         log_in(&authenticator, "x@b.example", "opaque").await,
         Err(LoginError::Invalid),
-        "not its domain"
+        "the token names an account outside the provider's domain"
     );
 }
 
@@ -225,7 +225,7 @@ async fn nonsense_of_provider_is_no_wrong_token() {
         let checking = authenticator(vec![local.clone()]).await;
         assert_eq!(log_in(&checking, "", &provider.jwt()).await, Err(LoginError::Unavailable), "{number}");
     }
-    assert_eq!(provider.posted().len(), nonsense().len(), "the token follows no redirect");
+    assert_eq!(provider.posted().len(), nonsense().len(), "redirects are not followed");
     provider.confirm(&json!({}));
     assert_eq!(log_in(&asking, "", "opaque").await, Ok(()), "failures are not cached");
 }
