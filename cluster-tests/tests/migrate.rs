@@ -35,7 +35,7 @@ fn migrate(old: &TestServer, new: &TestServer, more: &[&str]) -> Run {
 #[track_caller]
 fn refused(old: &TestServer, new: &TestServer, words: &str) {
     let said = programs::run(&mut migration(old, new, &[])).failed().all();
-    assert!(said.contains(words), "{words} is not in: {said}");
+    assert!(said.contains(words), "the error does not contain {words}: {said}");
 }
 
 /// Returns the options of a single server that packs bodies after a short delay.
@@ -84,7 +84,7 @@ fn fill(server: &TestServer) {
     server::wait_until_packed(server);
     mail::deliver(server, "ann", "staged, perhaps");
     mail::submit(server, "ann", &["somebody@elsewhere.test"], "Subject: away\r\n\r\nHello.\r\n");
-    wait_for("the entry", || (mail::queue(server).len() == 1).then_some(()));
+    wait_for("the queue entry", || (mail::queue(server).len() == 1).then_some(()));
 }
 
 /// Returns everything that a client can see: numbers, flags, dates and texts, and the queue.
@@ -106,8 +106,8 @@ fn seen(server: &TestServer) -> Vec<String> {
     for line in &mut seen {
         *line = line.replace(" \\Recent", "").replace("\\Recent ", "").replace("\\Recent", "");
     }
-    assert!(seen.iter().any(|line| line.contains("$Forwarded")), "keywords are in the responses");
-    assert!(seen.len() > 60, "thirty messages, and their octets: {}", seen.len());
+    assert!(seen.iter().any(|line| line.contains("$Forwarded")), "no response contains the keyword");
+    assert!(seen.len() > 60, "too few lines for 30 messages and their texts: {}", seen.len());
     seen
 }
 
@@ -149,7 +149,7 @@ fn single_server_migrates_to_cluster_with_bucket() {
     let mut wire = mail::log_in(&others[1], "ann");
     mail::command(&mut wire, "EXAMINE INBOX");
     let last = mail::command(&mut wire, "FETCH * (UID)");
-    let uid_next = before.iter().find_map(|line| line.split("[UIDNEXT ").nth(1)).expect("told");
+    let uid_next = before.iter().find_map(|line| line.split("[UIDNEXT ").nth(1)).expect("a UIDNEXT response");
     let uid_next: u32 = uid_next.split(']').next().and_then(|uid| uid.parse().ok()).expect("a UID");
     assert!(last[0].contains(&format!("UID {uid_next}")), "{last:?}, UIDNEXT was {uid_next}");
     stop(&mut new);
@@ -208,7 +208,7 @@ fn killed_migration_completes_when_repeated() {
     };
     for stage in [".", "metadata/log", "bodies", "bodies/bodies", "bodies/segments"] {
         let mut run = migration(&old, &new, &[]).spawn().expect("the binary runs");
-        wait_for("a stage of the move", || {
+        wait_for("a migration stage", || {
             (stage == "." || holds(stage) || run.try_wait().expect("a child").is_some()).then_some(())
         });
         // The migration may have exited already.

@@ -93,7 +93,7 @@ fn leader_with_frozen_disk_is_not_ready() {
     mail::deliver(second, "ann", "by the others");
     assert!(obstacle(first).is_some());
     drop(frozen);
-    wait_for("the disk", || obstacle(first).is_none().then_some(()));
+    wait_for("the node to become ready again", || obstacle(first).is_none().then_some(()));
     mail::deliver(first, "ann", "by the first again");
 }
 

@@ -199,7 +199,7 @@ fn queue_commands_act_on_selected_messages() {
     assert_eq!(count(&[]), 2);
     assert!(
         !server.command(&["queue", "cancel"]).output().expect("runs").status.success(),
-        "selects nothing"
+        "`queue cancel` without a filter must fail"
     );
     server.cli(&["queue", "cancel", "--all"]);
     assert_eq!(count(&[]), 0);

@@ -21,7 +21,7 @@ const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 7, 1);
 
 /// Returns the commands of the section "Run it".
 fn commands() -> Vec<&'static str> {
-    let section = README.split("\n## ").find(|section| section.starts_with("Run it")).expect("that section");
+    let section = README.split("\n## ").find(|section| section.starts_with("Run it")).expect("the section");
     section.lines().filter(|line| line.starts_with("sterna ")).collect()
 }
 

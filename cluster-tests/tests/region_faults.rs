@@ -46,7 +46,7 @@ fn full_backup_node_hands_over_held_mail() {
     let accepted = (0..1_000)
         .take_while(|number| send_text(mx, &address("ann"), &format!("long {number}"), &long).is_ok());
     let accepted = accepted.count() + deliver_until_refused(&backup, 5_000);
-    assert!(accepted > 100, "more than are handed over at once: {accepted}");
+    assert!(accepted > 100, "too few messages for more than one hand-over batch: {accepted}");
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, mx)).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
     // The disk stays full, so the hand-over must work without free space.
@@ -56,7 +56,7 @@ fn full_backup_node_hands_over_held_mail() {
     mount.empty();
     wait_for("port 25 to open", || is_mx_open().then_some(()));
     wait_for("an empty holding store", || held(&backup).filter(|held| *held == 0));
-    assert_eq!(mail::count(&primary, "ann"), count, "each arrives once");
+    assert_eq!(mail::count(&primary, "ann"), count, "each message must arrive exactly once");
 }
 
 /// Promotes a copy of a standby's data, on a disk that loses power during the promotion.

@@ -59,7 +59,7 @@ impl Load {
 
     /// Waits until the load has ended, and returns the time at which each message was acknowledged.
     fn finish(self) -> Vec<Instant> {
-        self.thread.join().expect("the server is gone")
+        self.thread.join().expect("the load thread does not panic")
     }
 }
 
@@ -138,7 +138,7 @@ fn destroyed_region_loses_no_mail_older_than_lag() {
         (begun.elapsed() >= duration && load.sent.load(Ordering::Relaxed) > 2 * LONG_EVERY).then_some(())
     });
     let before = uids(&mut mail::log_in(&primary, "ann"));
-    let lag = stated_lag(&standby).expect("known");
+    let lag = stated_lag(&standby).expect("the standby reports its lag");
 
     primary.kill();
     let destroyed = Instant::now();
@@ -175,7 +175,7 @@ fn destroyed_region_loses_no_mail_older_than_lag() {
     assert!(loss <= lag + Duration::from_secs(2), "messages {lost:?} are lost\n{shown}");
     assert!(loss <= RPO && outage <= RTO);
     let moved = before.iter().find(|(subject, uid)| after.get(*subject).is_some_and(|now| now != *uid));
-    assert_eq!(moved, None, "UIDs are the same");
+    assert_eq!(moved, None, "the promotion changed a UID");
     mail::deliver(&standby, "ann", "after");
     wait_for("new mail", || uids(&mut mail::log_in(&standby, "ann")).contains_key("after").then_some(()));
 }

@@ -90,5 +90,5 @@ fn mail_of_former_primary_region_is_merged_once() {
     mail::wait_for_messages(&standby, "eve", 1);
 
     primary.launch();
-    assert!(!primary.wait().success(), "no server starts with merged data");
+    assert!(!primary.wait().success(), "a server must not start from a merged data folder");
 }

@@ -1,4 +1,4 @@
-//! A backup region: accepts and holds mail while the primary region is away, and hands it over once.
+//! A backup region: it holds mail while the primary region is unavailable, and hands it over exactly once.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ pub(crate) fn in_region(region: &str, bodies: &TempDir) -> Options {
     }
 }
 
-/// Creates a cluster of this prepared node, with two accounts.
+/// Initializes a cluster on this prepared node, starts the node and adds two accounts.
 pub(crate) fn found(primary: &mut TestServer) {
     primary.cli(&["cluster", "init"]);
     primary.run();
@@ -58,7 +58,7 @@ fn send(port: u16, recipient: &str, subject: &str) -> Result<String, String> {
     send_text(port, recipient, subject, "Hello.")
 }
 
-/// Index of the backup node in the network; the primary ones are 0 to 2.
+/// Index of the backup node in the network. The nodes of the primary region are 0 to 2.
 const BACKUP: usize = 3;
 
 /// Delays data between the backup node and the others by `STERNA_REGION_DELAY_MS`. Call it after each start
@@ -96,7 +96,7 @@ fn mail_arrives_once_after_loss_of_primary_region() {
     network.set_process(BACKUP, backup.pid());
     let before = wait_for("the backup region", || held(&backup).filter(|held| *held > 0));
     wait_for("more held mail", || held(&backup).filter(|held| *held > before));
-    assert_eq!(status(&backup)["backup"]["primary_available"], false, "commands for regions work");
+    assert_eq!(status(&backup)["backup"]["primary_available"], false, "outage not reported");
 
     cluster.nodes.iter_mut().for_each(TestServer::launch);
     delay_link(&network, &cluster, &backup);
@@ -142,10 +142,10 @@ fn two_regions(network: &Network, options: impl Fn(&str) -> Options) -> (TestSer
 /// Cuts the link between the regions until the network heals.
 fn cut_off(network: &Network, backup: &TestServer) {
     [(0, 1), (1, 0)].into_iter().for_each(|(from, to)| network.trouble(from, to, LinkFault::Cut));
-    wait_for("the node to know", || backup.log().contains("directory database unavailable").then_some(()));
+    wait_for("the outage", || backup.log().contains("directory database unavailable").then_some(()));
 }
 
-/// Sends forged mail to `ann`, whose domain is to be protected from it.
+/// Sends `ann` a message with a forged sender at `bank.test`.
 fn send_forged(node: &TestServer) {
     let mut wire = mail::greet(node);
     wire.ask("MAIL FROM:<bob@bank.test>", "250");
@@ -219,14 +219,14 @@ fn held_mail_keeps_its_facts_and_causes_no_report() {
     wire.ask(&format!("RCPT TO:<{}>", address("away")), "250");
     wire.ask("DATA", "354");
     wire.ask("Subject: protected\r\n\r\nHello.\r\n.", "250");
-    assert!(unknown().starts_with("451"), "the account may be new");
+    assert!(unknown().starts_with("451"), "expected a temporary error, because the account may be new");
     wait_for("held mail", || (status(&backup)["backup"]["messages"]["entries"] == 3).then_some(()));
     assert!(backup.is_ready());
     primary.cli(&["account", "delete", &address("bob")]);
     network.heal();
 
     let messages = mail::wait_for_messages(&primary, "ann", 2);
-    let arrived = messages.iter().find(|message| message.contains("Subject: held")).expect("it arrives");
+    let arrived = messages.iter().find(|message| message.contains("Subject: held")).expect("delivered");
     assert!(arrived.contains("client.example") && arrived.contains(&id), "{arrived}");
     let queued = wait_for("the other messages to be put on hold", || {
         let listed = primary.cli(&["queue", "list", "--json"]).stdout;
@@ -235,7 +235,7 @@ fn held_mail_keeps_its_facts_and_causes_no_report() {
         let held = entries.iter().filter(|entry| entry["state"] == "held").count();
         (held == 2).then_some(entries)
     });
-    assert_eq!(queued.len(), 2, "there is no report: {queued:?}");
+    assert_eq!(queued.len(), 2, "no delivery report may be queued: {queued:?}");
     let shown = queued.iter().map(|entry| entry["id"].as_str().expect("an id"));
     let shown: String = shown.map(|id| primary.cli(&["queue", "show", id]).stdout).collect();
     assert!(shown.contains("the sender requires TLS"), "{shown}");
@@ -280,7 +280,8 @@ fn uids_and_flags(node: &TestServer) -> Vec<String> {
     mail::command(&mut wire, "FETCH 1:* (UID FLAGS)")
 }
 
-/// Starts a primary region of one node with three messages for `ann`, and a standby with these additional settings.
+/// Starts a primary region of one node with three messages for `ann`, and a standby with the additional
+/// `settings`.
 fn with_standby(bodies: &TempDir, settings: &str) -> (TestServer, TestServer) {
     let mut primary = node(&in_region("south", bodies));
     found(&mut primary);
@@ -324,7 +325,7 @@ fn standby_takes_over_after_loss_of_primary_region() {
     mail::wait_for_messages(&standby, "eve", 1);
 
     primary.launch();
-    assert!(!primary.wait().success(), "the old primary region does not serve");
+    assert!(!primary.wait().success(), "the former primary node must refuse to start");
     assert!(primary.log().contains("was removed from the cluster"), "{}", primary.log());
 }
 
@@ -359,7 +360,7 @@ fn running_region_is_switched_without_loss() {
         is_complete.then_some(())
     });
     standby.cli(&["region", "promote", "--accept-loss"]);
-    std::fs::remove_dir_all(bodies.path()).expect("not needed any more");
+    std::fs::remove_dir_all(bodies.path()).expect("the old body folder is removable");
     standby.run();
     assert!(
         mail::wait_for_messages(&standby, "ann", 5).iter().any(|message| message.contains("Subject: long"))

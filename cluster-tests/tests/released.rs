@@ -40,7 +40,7 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
 
     let expected = fs::read_to_string(version.join(format!("{engine}.json"))).expect("the expected state");
     let expected: Value = serde_json::from_str(&expected).expect("JSON");
-    // The second start opens what this version has written itself.
+    // The second start opens the data that the current version wrote during the first start.
     for _ in 0..2 {
         server.run();
         assert_eq!(state(&server), expected, "{} of {}", engine, version.display());

@@ -37,7 +37,7 @@ const EXPECTED: [(&str, [&str; 3]); 4] = [
 ];
 const POLICIES: [&str; 3] = ["none", "sts", "dane"];
 
-/// Creates the certificate for the hosts of these names.
+/// Creates a certificate of the given `kind` for the host `names`. Returns `None` for the kind `missing`.
 fn certificate(authority: &Authority, folder: &Path, kind: &str, names: &[&str]) -> Option<Certificates> {
     fs::create_dir(folder).expect("a writable folder");
     let files = match kind {
@@ -52,7 +52,7 @@ fn certificate(authority: &Authority, folder: &Path, kind: &str, names: &[&str])
     Some(files)
 }
 
-/// Returns the result of the last trace step of a message to this recipient: the TLS state, or the error.
+/// Waits for the first delivery attempt to `recipient`. Returns its TLS state, or its error.
 fn result(server: &TestServer, recipient: &str) -> String {
     wait_for(&format!("an attempt for {recipient}"), || {
         let found = server.cli(&["trace", "--json", "--recipient", recipient]).stdout;

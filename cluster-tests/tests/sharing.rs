@@ -44,7 +44,7 @@ fn team_reads_and_sends_from_its_mailbox() {
     assert!(message.contains("Subject: help"), "{message}");
 
     assert!(send_as(&server, "ann", &team).starts_with("250"));
-    assert!(send_as(&server, "bob", &team).starts_with("550"), "bob is no member");
+    assert!(send_as(&server, "bob", &team).starts_with("550"), "bob is not a member of the team");
     assert!(mail::wait_for_messages(&server, "bob", 1)[0].contains("From: support@example.test"));
     let mut ann = mail::log_in(&server, "ann");
     let sent = "STATUS Shared/support@example.test/Sent (MESSAGES UNSEEN)";
@@ -56,7 +56,7 @@ fn team_reads_and_sends_from_its_mailbox() {
     // The mail program appends its own copy of the sent message, which must not become a duplicate.
     mail::command(&mut ann, "SELECT Shared/support@example.test/Sent");
     let fetched = mail::command(&mut ann, "FETCH 1 BODY.PEEK[HEADER.FIELDS (MESSAGE-ID)]");
-    let id = fetched.iter().find(|line| line.starts_with("Message-ID")).expect("the server adds it");
+    let id = fetched.iter().find(|line| line.starts_with("Message-ID")).expect("a Message-ID");
     let text = format!("{id}\r\n\r\nHello.\r\n");
     let append = format!("APPEND Shared/support@example.test/Sent {{{}+}}\r\n{text}", text.len());
     mail::command(&mut ann, &append);

@@ -85,7 +85,7 @@ fn recipients_are_accepted_or_rejected_individually() {
     assert!(taken.starts_with("Return-Path: <>\r\n"), "{taken}");
     assert!(taken.contains("Received: from client.example"), "{taken}");
     assert!(!mail::wait_for_messages(&server, "postmaster", 1).is_empty());
-    assert!(mail::queue(&server).is_empty(), "nothing is left of it");
+    assert!(mail::queue(&server).is_empty(), "the queue must be empty after delivery");
 }
 
 #[test]

@@ -88,11 +88,11 @@ fn gateway_does_not_depend_on_node() {
 #[test]
 fn unsafe_code_is_limited_to_ffi_packages() {
     let manifest = |package: &str| {
-        fs::read_to_string(root().join(package).join("Cargo.toml")).expect("every package has one")
+        fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a Cargo.toml")
     };
     let may: Vec<_> =
         PACKAGES.into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
-    assert_eq!(may, ["storage/fdb-client", "cluster-tests/fdb-double"], "all others forbid `unsafe`");
+    assert_eq!(may, ["storage/fdb-client", "cluster-tests/fdb-double"], "only these may use `unsafe`");
     let lax = may.into_iter().filter(|one| !manifest(one).contains("undocumented_unsafe_blocks = \"deny\""));
     offenders(lax.map(|one| format!("{one}: does not deny undocumented_unsafe_blocks")));
 }
@@ -112,7 +112,7 @@ fn todo_comments_name_their_issue() {
 /// Files that read the wall clock, and why. Stored data expires by the store's own clock
 /// (`docs/decisions/0014`).
 const WALL_CLOCK: [(&str, &str); 65] = [
-    ("storage/src/types/time.rs", "reads it"),
+    ("storage/src/types/time.rs", "defines `Timestamp::now`"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),
     ("storage/src/kv/clock/sync.rs", "starts the store's clock"),
     ("storage/src/directory/domain.rs", "when a domain was created, for display"),
@@ -125,7 +125,7 @@ const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/directory/second_factor.rs", "when a second factor was created, for display"),
     ("node/src/http/second_factor.rs", "codes of authenticator apps"),
     ("node/src/http/api/second_factor.rs", "codes of authenticator apps"),
-    ("node/src/http/audit_log.rs", "when something was changed, for people"),
+    ("node/src/http/audit_log.rs", "time of an audit log entry, for display"),
     ("storage/src/mailstore/commands/deliver.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/append.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/copy_move.rs", "SAVEDATE"),
@@ -139,37 +139,37 @@ const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/mailstore/commands/mailboxes.rs", "UIDVALIDITY, which ascends in any case"),
     (
         "storage/src/bodies/objects/capabilities.rs",
-        "remains of a bucket check, by the bucket's own wall clock; no mail",
+        "age of objects left by a bucket check, which the bucket dates; never applies to mail",
     ),
-    ("storage/src/backup/run.rs", "the time of a backup, for people"),
-    ("storage/src/backup/state.rs", "when a backup failed, for people"),
+    ("storage/src/backup/run.rs", "the time of a backup, for display"),
+    ("storage/src/backup/state.rs", "when a backup failed, for display"),
     ("node/src/backups/service.rs", "the age of the last backup, by the wall clock"),
     ("gateway/src/inbound/receive.rs", "Received, INTERNALDATE"),
     ("gateway/src/inbound/message_trace.rs", "ids of refusals in the message trace"),
-    ("gateway/src/trace/steps.rs", "when something happened to a message, for people"),
+    ("gateway/src/trace/steps.rs", "time of a trace step, for display"),
     ("node/src/cli/moment.rs", "ages that administrators type"),
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),
     ("gateway/src/login/authenticator.rs", "temporary passwords"),
-    ("gateway/src/login/app_password.rs", "when a password was used, for people; passwords that expire"),
+    ("gateway/src/login/app_password.rs", "when a password was used, for display; passwords that expire"),
     ("gateway/src/login/introspection.rs", "tokens that expire"),
     ("node/src/server/cleanup.rs", "app passwords that expire"),
-    ("gateway/src/login/recent_logins.rs", "when a program has logged in, for people"),
+    ("gateway/src/login/recent_logins.rs", "when a program logged in, for display"),
     ("gateway/src/deliver/envelope.rs", "when an attempt failed, for reports"),
     ("gateway/src/queue/attempt.rs", "when an attempt failed, for reports"),
     ("gateway/src/queue/bounce.rs", "the date of a report"),
     ("gateway/src/reports/send.rs", "the date of a report"),
     ("node/src/doctor/server.rs", "the age of queued messages"),
     ("node/src/doctor/checker.rs", "certificates"),
-    ("node/src/doctor/machine.rs", "compares it with a time server"),
+    ("node/src/doctor/machine.rs", "compares the clock with a time server"),
     ("node/src/doctor/schedule.rs", "the hour of the daily checks"),
     ("node/src/http/api/check_results.rs", "when the checks ran"),
     ("node/src/http/session.rs", "logins in browsers, which expire"),
-    ("node/src/http/api/app_password.rs", "when a password was created, for people"),
+    ("node/src/http/api/app_password.rs", "when a password was created, for display"),
     ("node/src/http/api/account.rs", "temporary passwords"),
     ("gateway/src/dns/update.rs", "signatures of DNS updates, which contain the time"),
     ("node/src/acme/", "certificates"),
-    ("node/src/http/api/cluster.rs", "tokens that expire; when a node was removed, for people"),
+    ("node/src/http/api/cluster.rs", "tokens that expire; when a node was removed, for display"),
     ("node/src/http/api/domain.rs", "when a DKIM key was made"),
     ("node/src/http/api/queue.rs", "store times converted for display"),
     ("node/src/imap/cmd/append.rs", "INTERNALDATE"),
@@ -195,12 +195,12 @@ fn wall_clock_is_read_only_where_listed() {
     let unknown = found.iter().filter(|path| !WALL_CLOCK.iter().any(|(known, _)| path.starts_with(known)));
     offenders(unknown.map(|path| format!("{path}: reads the wall clock and is not listed in WALL_CLOCK")));
     let idle = WALL_CLOCK.iter().filter(|(known, _)| !found.iter().any(|path| path.starts_with(known)));
-    offenders(idle.map(|(known, _)| format!("{known}: reads no wall clock any more")));
+    offenders(idle.map(|(known, _)| format!("{known}: no longer reads the wall clock")));
 }
 
 /// Returns the constants of a package's `limits.rs`: name and expression.
 fn constants(package: &str) -> Vec<(String, String)> {
-    let text = fs::read_to_string(root().join(package).join("src/limits.rs")).expect("each package has one");
+    let text = fs::read_to_string(root().join(package).join("src/limits.rs")).expect("a limits.rs");
     let whole = text.split("\npub const ").skip(1).filter_map(|rest| rest.split_once(": "));
     whole
         .map(|(name, rest)| {

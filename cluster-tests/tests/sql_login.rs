@@ -45,7 +45,7 @@ fn check(product: Product) {
         let answer = log_in(&server, name, "outer word");
         assert!(answer.contains(expected), "{name}: {answer}");
     }
-    assert!(server.log().contains("not valid for name"), "the first server is refused");
+    assert!(server.log().contains("not valid for name"), "the first server's certificate must be rejected");
     assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
     let shown = server.cli(&["account", "show", &address("ann"), "--json"]).stdout;
     assert_eq!(serde_json::from_str::<serde_json::Value>(&shown).expect("JSON")["has_password"], false);
@@ -53,10 +53,10 @@ fn check(product: Product) {
     database.stop();
     database.run();
     let answer = log_in(&server, "ann", "third word");
-    assert!(answer.contains("AUTHENTICATIONFAILED"), "a closed connection is replaced: {answer}");
+    assert!(answer.contains("AUTHENTICATIONFAILED"), "the closed connection was not replaced: {answer}");
     database.stop();
-    assert!(log_in(&server, "ann", "fourth word").contains("UNAVAILABLE"), "not: wrong password");
-    assert!(log_in(&server, "ann", "outer word").starts_with("t OK"), "remembered");
+    assert!(log_in(&server, "ann", "fourth word").contains("UNAVAILABLE"), "an outage is a temporary error");
+    assert!(log_in(&server, "ann", "outer word").starts_with("t OK"), "the login must be cached");
     assert!(log_in(&server, "bob", PASSWORD).starts_with("t OK"));
 }
 

@@ -44,7 +44,7 @@ impl Load {
         Self { is_stopped, sent, thread }
     }
 
-    /// Returns the number of messages sent until now.
+    /// Returns the number of messages sent so far.
     pub(crate) fn count(&self) -> usize {
         self.sent.lock().len()
     }
@@ -57,7 +57,7 @@ impl Load {
     /// Stops the load, and returns the time at which each message was sent.
     pub(crate) fn stop(self) -> Vec<Instant> {
         self.is_stopped.store(true, Ordering::Relaxed);
-        self.thread.join().expect("all were sent");
+        self.thread.join().expect("all messages were sent");
         std::mem::take(&mut *self.sent.lock())
     }
 }

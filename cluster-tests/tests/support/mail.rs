@@ -102,7 +102,7 @@ pub(crate) fn log_in(server: &TestServer, account: &str) -> LineClient {
 /// Runs an IMAP command that must succeed. Returns its untagged responses.
 #[track_caller]
 pub(crate) fn command(wire: &mut LineClient, command: &str) -> Vec<String> {
-    attempt(wire, command).expect("it answers")
+    attempt(wire, command).expect("the server is available")
 }
 
 /// As [`command`], but returns `None` if the server replies UNAVAILABLE.
@@ -124,9 +124,9 @@ pub(crate) fn count(server: &TestServer, account: &str) -> usize {
     count.and_then(|count| count.parse().ok()).unwrap_or_else(|| panic!("{status:?}"))
 }
 
-/// Returns all messages of INBOX, complete.
+/// Returns the full text of each message in INBOX.
 pub(crate) fn messages(server: &TestServer, account: &str) -> Vec<String> {
-    messages_now(server, account).expect("it answers")
+    messages_now(server, account).expect("the server is available")
 }
 
 /// As [`messages`], but returns `None` if the server replies UNAVAILABLE, as a node may while its cluster
@@ -154,7 +154,7 @@ pub(crate) fn messages_now(server: &TestServer, account: &str) -> Option<Vec<Str
     }
 }
 
-/// Waits until INBOX has this many messages. Returns them.
+/// Waits until INBOX has at least `count` messages. Returns all its messages.
 pub(crate) fn wait_for_messages(server: &TestServer, account: &str, count: usize) -> Vec<String> {
     wait_for("messages in INBOX", || messages_now(server, account).filter(|messages| messages.len() >= count))
 }
@@ -173,7 +173,7 @@ pub(crate) fn numbers(server: &TestServer, account: &str) -> [u64; 3] {
     let status = command(&mut wire, "STATUS INBOX (UIDVALIDITY UIDNEXT HIGHESTMODSEQ)");
     let words: Vec<&str> = status[0].trim_end_matches(')').split([' ', '(']).collect();
     ["UIDVALIDITY", "UIDNEXT", "HIGHESTMODSEQ"].map(|name| {
-        let place = words.iter().position(|word| *word == name).expect("it is in the response");
+        let place = words.iter().position(|word| *word == name).expect("the STATUS item");
         words[place + 1].parse().expect("a number")
     })
 }

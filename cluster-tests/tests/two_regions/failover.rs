@@ -116,13 +116,13 @@ fn lost_region_is_replaced_without_loss() {
     // was lost.
     assert!(loss <= lag + Duration::from_secs(2), "messages {lost:?} are lost");
     assert!(loss <= RPO && outage <= RTO, "RPO {loss:?}, RTO {outage:?}");
-    assert_eq!(program.uid_validity, before.uid_validity, "the cache stays valid");
+    assert_eq!(program.uid_validity, before.uid_validity, "the promotion changed UIDVALIDITY");
     assert!(program.mod_seq > before.mod_seq);
     let moved = before
         .messages
         .iter()
         .find(|(uid, subject)| program.messages.get(uid).is_some_and(|now| now != *subject));
-    assert_eq!(moved, None, "no UID is used again");
+    assert_eq!(moved, None, "a UID was reused");
     // Postfix sends a message again if a region was lost before its reply.
     let repeated = arrived.values().map(|uids| uids.len() - 1).sum::<usize>();
     let log = world.postfix.log();

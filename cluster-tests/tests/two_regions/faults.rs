@@ -41,12 +41,12 @@ pub(super) const FAULTS: [Fault; 6] = [
         holds_mail: false,
     },
     Fault {
-        name: "bucket of the primary region away",
+        name: "bucket of the primary region unreachable",
         begin: |world| world.isolate(&world.south_bucket.host),
         holds_mail: false,
     },
     Fault {
-        name: "bucket of the backup region away",
+        name: "bucket of the backup region unreachable",
         begin: |world| world.isolate(&world.north_bucket.host),
         holds_mail: false,
     },

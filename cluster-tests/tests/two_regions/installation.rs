@@ -16,7 +16,7 @@ use sterna_cluster_tests::virtual_network::{Host, Link, Router};
 use super::mail_program::{self, MailProgram};
 use super::region::{Bucket, Region, host_name};
 
-/// Nodes of each region.
+/// Number of nodes in each region.
 const NODES: usize = 3;
 /// The link between the regions: a round trip takes 100 ms.
 pub(super) const BETWEEN_REGIONS: Link = Link { delay: Duration::from_millis(50), loss: 0.0 };
@@ -36,7 +36,8 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Starts everything. If the machine does not allow that, prints a notice and returns `None`.
+    /// Starts both regions, the name server and Postfix. Returns `None` if the machine does not allow
+    /// network namespaces, or if Postfix cannot start.
     pub(super) fn start() -> Option<Self> {
         // This range is reserved for benchmarks (RFC 2544), so no host on the Internet uses it.
         let address = |place: usize| Ipv4Addr::new(198, 18, 1 + (place / 10) as u8, 1 + (place % 10) as u8);

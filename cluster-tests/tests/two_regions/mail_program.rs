@@ -9,7 +9,7 @@ use sterna_cluster_tests::server::{PASSWORD, address};
 
 use crate::support::mail::command;
 
-/// The cache.
+/// What the mail program has cached of its INBOX.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct MailProgram {
     pub(super) uid_validity: u64,

@@ -105,7 +105,7 @@ impl Bucket {
         Self { host: host.clone(), server }
     }
 
-    /// Returns its URL.
+    /// Returns the URL of the S3 server.
     pub(super) fn endpoint(&self) -> String {
         self.server.endpoint()
     }

@@ -71,8 +71,8 @@ impl BackupMx {
         let turn = self.inner.in_progress.begin(id);
         let turn = turn.ok_or_else(|| Error::Exists(format!("queue id {id}").into()))?;
         let entry = self.inner.store.put(id, &envelope, &message).await?;
-        // Here 250 becomes a promise: the message is durable in this region, and stays here until the primary
-        // region has it.
+        // From here on the caller may reply 250: the message is durable in this region, and stays here until
+        // the primary region has it.
         if !self.inner.primary.is_available() {
             drop(turn);
             self.inner.held.notify_one();

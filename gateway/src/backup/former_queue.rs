@@ -14,7 +14,7 @@ use crate::limits;
 /// Result of the merge: the number of queued messages for each outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MergedQueue {
-    /// Messages that were added to the queue, or that would be added if this were not a dry run.
+    /// Messages that were added to the queue. In a dry run, the messages that would be added.
     pub new: u64,
     /// Messages that this installation has or had in its queue, or that the former primary region has
     /// delivered.

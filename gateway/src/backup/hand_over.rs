@@ -122,8 +122,8 @@ impl BackupMx {
         committed
     }
 
-    /// Finishes a hand-over, and returns whether the primary region has the message. If it does, the local
-    /// copy is deleted. After a permanent error the message is set aside for the operator.
+    /// Finishes a hand-over, and returns whether it succeeded. On success the local copy is deleted. After a
+    /// permanent error the message is set aside for the operator. A temporary error is returned.
     async fn end(&self, entry: &Entry, outcome: Result<()>) -> Result<bool> {
         let id = entry.id;
         match outcome {

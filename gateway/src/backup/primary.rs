@@ -37,15 +37,15 @@ struct Inner {
 
 /// The stores of the primary region.
 pub struct PrimaryStores {
-    /// Database of the mail.
+    /// The mail database.
     pub database: Database,
-    /// Its bodies.
+    /// The message bodies.
     pub bodies: BodyStore,
-    /// Its queue.
+    /// The queue that receives the held messages.
     pub queue: Queue,
-    /// Its mailboxes.
+    /// The mailboxes, which are used for quota checks.
     pub mail: MailStore,
-    /// Its directory.
+    /// The directory of domains and accounts.
     pub directory: Directory,
 }
 
@@ -61,14 +61,14 @@ impl Primary {
         &self.inner.trace
     }
 
-    /// Sets the stores, which have just answered.
+    /// Records the newly opened stores, connects the trace to them, and marks the region as available.
     pub fn opened(&self, stores: PrimaryStores) {
         self.inner.trace.connect(TraceStore::new(stores.database.clone()));
         self.inner.stores.get_or_init(|| stores);
         self.set_available(true);
     }
 
-    /// Returns whether the last request was answered.
+    /// Returns whether the primary region answered the last request.
     pub fn is_available(&self) -> bool {
         *self.inner.is_available.borrow()
     }
@@ -79,7 +79,7 @@ impl Primary {
         let _ = self.inner.is_available.subscribe().changed().await;
     }
 
-    /// Records whether requests are answered.
+    /// Records whether the primary region is available, and logs each change.
     pub(super) fn set_available(&self, is_available: bool) {
         let changed = self
             .inner
@@ -92,7 +92,7 @@ impl Primary {
         }
     }
 
-    /// Finds out whether the primary region accepts commits.
+    /// Tests whether the primary region accepts commits. Records and returns the result.
     pub(super) async fn probe(&self) -> bool {
         let Some(stores) = self.inner.stores.get() else { return false };
         let probed = timeout(limits::PRIMARY_PROBE_TIMEOUT, stores.database.probe_commit()).await;
@@ -101,8 +101,8 @@ impl Primary {
         is_available
     }
 
-    /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region does not answer in
-    /// time; that region later accepts the held message even if the account is over quota.
+    /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region is unavailable or the
+    /// check times out. That region later accepts the held message even if the account is over quota.
     pub async fn check_quota(&self, account: AccountId, octets: u64, quota: Quota) -> Result<()> {
         let Some(stores) = self.inner.stores.get().filter(|_| self.is_available()) else { return Ok(()) };
         let checked = stores.mail.check_quota(account, octets, quota);
@@ -116,9 +116,8 @@ impl Primary {
         }
     }
 
-    /// Adds a held message to the queue of the primary region, with its copies for archives and, if it is
-    /// forwarded, its return path. The same message is added once, however often this is called within
-    /// [`limits::HAND_OVER_RETENTION`].
+    /// Adds a held message and its archive copies to the queue of the primary region. Rewrites the return
+    /// path if the message is forwarded. The call is idempotent within [`limits::HAND_OVER_RETENTION`].
     pub(super) async fn commit(&self, held: &Entry, mut envelope: Envelope, message: &Bytes) -> Result<()> {
         let stores = self.inner.stores.get();
         let PrimaryStores { database, bodies, queue, directory, .. } =

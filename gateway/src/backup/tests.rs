@@ -45,11 +45,11 @@ impl Region {
         PrimaryStores { database, bodies, queue, mail, directory: self.directory.clone() }
     }
 
-    /// Returns ids and envelopes of the queue, with the messages.
+    /// Returns the id, envelope and message of each queue entry.
     async fn queued(&self) -> Vec<(QueueId, Envelope, Vec<u8>)> {
         let mut found = Vec::new();
         for listed in self.queue.list(None, 100).await.expect("lists") {
-            let reader = self.bodies.open_body(listed.entry.body).await.expect("there");
+            let reader = self.bodies.open_body(listed.entry.body).await.expect("the body exists");
             let message = reader.read_all(0..reader.len()).await.expect("readable").to_vec();
             let envelope = Envelope::decode(&listed.entry.payload).expect("own record");
             found.push((listed.entry.id, envelope, message));
@@ -97,7 +97,7 @@ async fn until_handed_over(mx: &BackupMx) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(TIMEOUT, emptied).await.expect("in time");
+    tokio::time::timeout(TIMEOUT, emptied).await.expect("the hand-over finishes before the timeout");
 }
 
 #[tokio::test]
@@ -118,7 +118,7 @@ async fn held_messages_reach_primary_in_order() {
     assert_eq!(queued[1].2, b"two");
     accept(&mx, QueueId::new(Timestamp::from_secs(1_800_000_009)), "direct").await;
     let queued = primary.queued().await;
-    assert!(queued[3].2 == b"direct" && !queued[3].1.was_held, "there before the reply");
+    assert!(queued[3].2 == b"direct" && !queued[3].1.was_held, "must be queued before the reply");
     assert!(drain.shut_down(TIMEOUT).await);
 }
 
@@ -133,7 +133,7 @@ async fn repeated_hand_over_adds_message_once() {
         mx.primary().commit(&held, envelope(), &"one".into()).await.expect("committed");
     }
     assert_eq!(primary.queued().await.len(), 1);
-    // Another backup node has drawn the same queue id.
+    // Another backup node has generated the same queue id.
     let elsewhere = Region::new().await;
     let other = backup_of(&elsewhere, &drain).await;
     let other = other.store().put(id, &envelope(), &"two".into()).await.expect("held");

@@ -117,7 +117,7 @@ impl Blocklists {
         }
     }
 
-    /// Returns the DNS lists on which the address is listed. Lists that do not answer by the deadline are
+    /// Returns the DNS lists on which `client` is listed. Lists that do not answer by the deadline are
     /// left out.
     pub(super) async fn listings_until(
         &self,
@@ -187,7 +187,7 @@ impl BlocklistConfig {
         }
     }
 
-    /// Looks up an address.
+    /// Looks up `client` in this list.
     pub async fn ask(&self, resolver: &Resolver, client: IpAddr) -> ListAnswer {
         let name = format!("{}.{}", reversed(client), self.zone);
         let Ok(answers) = resolver.host_addresses(&name, false).await else { return ListAnswer::Unknown };

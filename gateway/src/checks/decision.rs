@@ -38,7 +38,7 @@ pub enum Subject {
     Client,
     /// The signal concerns the message's content.
     Content,
-    /// The client is on an allow list. The weight is subtracted.
+    /// The client is on an allow list. The signal's score is subtracted.
     AllowList,
     /// The message matches a rule of the recipient's domain.
     Rule,
@@ -49,7 +49,7 @@ pub enum Subject {
 pub struct Judgement {
     /// The verdict.
     pub verdict: Verdict,
-    /// The signals, the strongest first.
+    /// The signals: a matching rule first, then the others by descending score, and allow lists last.
     pub signals: Vec<Signal>,
     /// Score at or above which the message is junk, in tenths.
     pub junk_score_tenths: u32,

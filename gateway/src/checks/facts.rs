@@ -54,7 +54,7 @@ pub enum Addressees {
 pub struct SpfFact {
     /// The result.
     pub result: SpfResult,
-    /// The domain.
+    /// The domain that SPF checked.
     pub domain: String,
     /// Whether `domain` is the HELO name rather than the sender's domain.
     pub is_helo: bool,

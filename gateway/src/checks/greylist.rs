@@ -71,12 +71,12 @@ mod tests {
             must_wait(&database, client.parse().expect("an address"), sender).await
         };
         assert!(waits("192.0.2.1", &sender).await);
-        assert!(waits("192.0.2.1", &sender).await, "too early");
+        assert!(waits("192.0.2.1", &sender).await, "a retry before the delay must wait");
         database.advance_clock(limits::GREYLIST_DELAY).await.expect("set");
-        assert!(waits("198.51.100.1", &sender).await, "another network");
-        assert!(waits("192.0.2.1", &None).await, "another sender");
-        assert!(!waits("192.0.2.77", &sender).await, "retried from a neighbour");
-        assert!(!waits("192.0.2.1", &sender).await, "remembered");
+        assert!(waits("198.51.100.1", &sender).await, "another network must wait");
+        assert!(waits("192.0.2.1", &None).await, "another sender must wait");
+        assert!(!waits("192.0.2.77", &sender).await, "a retry from the same network must pass");
+        assert!(!waits("192.0.2.1", &sender).await, "the pass must be remembered");
     }
 
     #[test]

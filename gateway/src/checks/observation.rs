@@ -13,9 +13,9 @@ use crate::reports::{Disposition, ObservedMessage};
 /// An observed message, and the domain that gets a report about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Observation {
-    /// The domain.
+    /// The domain that publishes the DMARC record and receives the report.
     pub domain: String,
-    /// The message.
+    /// What the report says about the message.
     pub message: ObservedMessage,
 }
 
@@ -96,7 +96,7 @@ fn is_report(message: &[u8]) -> bool {
     })
 }
 
-/// Truncates a name and makes it safe for XML.
+/// Keeps only the visible ASCII characters of a name, at most 255.
 fn plain(name: &str) -> String {
     name.chars().filter(char::is_ascii_graphic).take(255).collect()
 }

@@ -37,7 +37,7 @@ pub struct PolicyConfig {
     pub dnswl: Vec<BlocklistConfig>,
     /// Action for junk that is sent to an address that only forwards to other systems.
     pub junk_without_mailbox: UnforwardedAction,
-    /// Rate limits.
+    /// Rate limits for mail from other servers.
     pub messages_per_hour: MessagesPerHour,
 }
 

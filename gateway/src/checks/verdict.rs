@@ -23,7 +23,7 @@ pub struct Verdict {
 /// other than the message's overall verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainVerdict {
-    /// The domain.
+    /// The recipient domain.
     pub domain: DomainId,
     /// The verdict for recipients in that domain.
     pub verdict: Verdict,

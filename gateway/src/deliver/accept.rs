@@ -1,6 +1,6 @@
-//! Accepts messages. A message for a single local recipient is stored in that recipient's INBOX at once. Any
-//! other message becomes a queue entry first; its local recipients get their copies right after the reply,
-//! without waiting for the queue worker.
+//! Accepts messages. A message for a single local recipient is usually stored in that recipient's mailbox at
+//! once. Any other message becomes a queue entry first; its local recipients get their copies right after the
+//! reply, without waiting for the queue worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,9 +30,9 @@ use crate::trace::{Trace, steps};
 pub struct AcceptRequest {
     /// The queue id; the reply contains it.
     pub id: QueueId,
-    /// Its envelope, with expanded recipients and no delivery attempted yet.
+    /// The envelope, with expanded recipients and no delivery attempted yet.
     pub envelope: Envelope,
-    /// Its octets, without the envelope's added header.
+    /// The message, without the envelope's added header.
     pub message: Bytes,
     /// Memory reserved for the message; held until its last use, which may be after the reply.
     pub memory: Option<Reservation>,
@@ -56,11 +56,11 @@ pub struct DelivererParts {
     pub queue: Queue,
     /// Runs the deliveries that continue after the reply, so that shutdown waits for them.
     pub drain: Drain,
-    /// Records deliveries.
+    /// The message trace, which records deliveries.
     pub trace: Trace,
 }
 
-/// Stores messages in INBOX or in the queue. Cheap to clone.
+/// Stores messages in a mailbox or in the queue. Cheap to clone.
 #[derive(Clone)]
 pub struct Deliverer {
     inner: Arc<Inner>,
@@ -99,7 +99,7 @@ impl Deliverer {
         &self.inner.trace
     }
 
-    /// Returns the delivery to local accounts.
+    /// Returns the component that delivers to local accounts.
     pub fn local(&self) -> &LocalDelivery {
         &self.inner.local
     }
@@ -114,7 +114,7 @@ impl Deliverer {
         &self.inner.queue
     }
 
-    /// Returns the channel of new entries for the worker.
+    /// Returns the channel that passes new entries to the queue worker.
     pub(crate) fn handoff(&self) -> &Handoff {
         &self.inner.handoff
     }
@@ -153,7 +153,7 @@ impl Deliverer {
         let AcceptRequest { id, envelope, message, memory, .. } = arrival;
         let message = LoadedMessage::new(message, None, memory).await?;
         self.inner.local.deliver_unqueued(id, &envelope, &message).await?;
-        // Here 250 becomes a promise: the message is durable in its recipient's INBOX.
+        // From here on the caller may reply 250: the message is durable in its recipient's mailbox.
         Ok(())
     }
 
@@ -197,8 +197,8 @@ impl Deliverer {
         }
         queued.into_iter().for_each(|step| self.inner.trace.record(step));
         journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
-        // Here 250 becomes a promise: the message is durable in the queue. Each recipient gets it, or the
-        // sender gets a DSN where one is due.
+        // From here on the caller may reply 250: the message is durable in the queue. Each recipient gets it,
+        // or the sender gets a DSN where one is due.
         if let Some(handoff) = handoff {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
@@ -343,16 +343,16 @@ mod tests {
             fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
             fixture.queue.entry(id).await.expect("is there").claimed
         };
-        assert!(!is_claimed().await, "no worker runs");
+        assert!(!is_claimed().await, "claimed although no worker runs");
         let mut handed = fixture.deliverer.handoff().open();
         for _ in 0..crate::limits::QUEUE_HANDED_OVER {
             assert!(is_claimed().await);
         }
-        assert!(!is_claimed().await, "the worker is behind");
+        assert!(!is_claimed().await, "claimed although the channel is full");
         let claim = handed.recv().await.expect("a claim");
         fixture.queue.check_claim(&claim).await.expect("valid");
         handed.close();
-        assert!(!is_claimed().await, "the worker stops");
+        assert!(!is_claimed().await, "claimed although the channel is closed");
     }
 
     #[tokio::test]
@@ -363,7 +363,7 @@ mod tests {
         let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;
         assert!(matches!(second, Err(Error::Exists(_))), "{second:?}");
         assert_eq!(fixture.queue.entry(id).await.expect("is there"), first);
-        // A DSN has no client that could send it again, so its caller must draw another id after this error.
+        // No client can resend a DSN, so after this error the code that queues it must generate another id.
         let reserved = fixture.database.run(async |tx| queue_id::reserve(tx, &first.entry).await).await;
         assert!(matches!(reserved, Err(Error::Exists(_))), "{reserved:?}");
     }

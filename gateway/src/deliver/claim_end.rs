@@ -6,27 +6,27 @@ use std::time::Duration;
 use sterna_storage::types::{Backoff, QueueId};
 use sterna_storage::{Error, Result};
 
-/// Maximum backoff between tries.
+/// Maximum backoff between retries.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Backoff between tries to end a claim.
+/// Backoff between attempts to end a claim.
 pub struct EndBackoff {
     id: QueueId,
     backoff: Backoff,
 }
 
 impl EndBackoff {
-    /// Creates a backoff that starts at `first` and doubles with each try, up to 30 seconds.
+    /// Creates a backoff that starts at `first` and doubles with each retry, up to 30 seconds.
     pub fn new(id: QueueId, first: Duration) -> Self {
         Self { id, backoff: Backoff::new(first, MAX_BACKOFF) }
     }
 
-    /// Returns `true` if `last`, the result of the latest try, shows that the claim has ended. Otherwise
+    /// Returns `true` if `last`, the result of the latest attempt, shows that the claim has ended. Otherwise
     /// waits for the backoff and returns `false`.
     pub async fn wait_unless_done(&mut self, last: Result<()>) -> bool {
         match last {
             Ok(()) => return true,
-            // The entry was cancelled or taken over, or an earlier try succeeded but its response was lost.
+            // The entry was cancelled or taken over, or an earlier attempt succeeded but its reply was lost.
             Err(Error::NotFound(_)) => return true,
             Err(error) => tracing::warn!(id = %self.id, %error, "cannot end claim on queue entry, retrying"),
         }

@@ -32,13 +32,13 @@ pub struct Envelope {
     pub body: BodyKind,
     /// Whether addresses or headers need UTF-8 (RFC 6531): the next server must then offer SMTPUTF8.
     pub smtp_utf8: bool,
-    /// RET (RFC 3461 §4.3).
+    /// How much of the message a DSN returns (RET, RFC 3461 §4.3).
     pub return_content: Option<DsnReturn>,
     /// ENVID as xtext (RFC 3461 §4.4).
     pub envelope_id: Option<String>,
-    /// Header fields in front of the stored body in every copy, each with its CRLF: this server's Received,
-    /// and DKIM-Signature on mail that local accounts submit. Local copies have Return-Path and Delivered-To
-    /// before these.
+    /// Header fields that are prepended to the stored body in every copy, each with its CRLF. They include
+    /// this server's Received, and DKIM-Signature on mail that local accounts submit. In local copies,
+    /// Return-Path and Delivered-To precede these fields.
     pub added_header: String,
     /// The stored body is encrypted with this domain's key; only recipients of that domain may share it.
     pub body_domain: DomainId,
@@ -46,11 +46,12 @@ pub struct Envelope {
     pub origin: Origin,
     /// All recipients, including finished ones; never empty.
     pub recipients: Vec<Recipient>,
-    /// Result of the checks on arrival; `None` for mail that is not judged: from local accounts, over LMTP,
-    /// and DSNs.
+    /// Result of the checks on arrival; `None` for mail that is not judged, such as submitted mail, mail
+    /// received over LMTP, and DSNs.
     #[serde(default)]
     pub verdict: Option<Verdict>,
-    /// Where mail filter scripts file the message. An account without an entry gets one copy in INBOX.
+    /// Where mail filter scripts file the message. An account without an entry gets one copy, in INBOX or
+    /// Junk.
     #[serde(default)]
     pub filings: Vec<Filing>,
     /// The reverse-path for remote recipients of forwarded mail, in place of `sender`.
@@ -59,10 +60,10 @@ pub struct Envelope {
     /// Whether DSNs for failures are suppressed: an undeliverable message is put on hold for the operator
     /// instead (invariant I7 in docs/architecture.md). Set if a backup region held the message while the
     /// primary region was unavailable, or if this system accepted it for a recipient with a mailbox on
-    /// another server.
+    /// another server. Also set for junk that is put on hold instead of being forwarded.
     #[serde(default)]
     pub was_held: bool,
-    /// Verdicts of the domains in which the policy leads to a result other than `verdict`.
+    /// Verdicts of the recipient domains that differ from `verdict`.
     #[serde(default)]
     pub domain_verdicts: Vec<DomainVerdict>,
     /// Recipients that the message reaches through another address.
@@ -90,7 +91,7 @@ pub struct Envelope {
 /// The archives that get a copy of a message, and the recipients that the copies name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
-    /// Addresses of the archives, each with the postmaster that sends to it; never empty.
+    /// Maps each archive's address to the postmaster address that is the sender of its copy; never empty.
     pub archives: BTreeMap<Address, Address>,
     /// The addresses given in RCPT.
     pub recipients: Vec<SmtpAddress>,
@@ -119,12 +120,12 @@ pub struct Forward {
     pub recipients: Vec<u32>,
 }
 
-/// Where a message came from, for later inspection by people.
+/// Where a message came from, and when it arrived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// Wall-clock time at which the last octet was read.
     pub received: Timestamp,
-    /// The account that submitted it; `None` for mail from other systems and for DSNs.
+    /// The account that submitted the message; `None` for mail from other systems and for DSNs.
     pub account: Option<AccountId>,
     /// The client's address; `None` for DSNs.
     pub peer: Option<IpAddr>,
@@ -145,11 +146,11 @@ pub struct Recipient {
     pub original: Option<String>,
     /// NOTIFY; `None` if the client sent none, which means DSNs on failure and delay.
     pub notify: Option<Notify>,
-    /// A local account, or remote.
+    /// Whether the recipient is a local account or a remote address.
     pub target: DeliveryTarget,
     /// Delivery state.
     pub state: RecipientState,
-    /// Number of attempts.
+    /// Number of delivery attempts so far.
     pub attempts: u32,
     /// Earliest time of the next attempt, by the queue's clock ([`sterna_storage::queue::Queue::now`]);
     /// ignored once `state` is final.
@@ -166,7 +167,7 @@ pub struct Recipient {
 /// How to deliver to a recipient.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeliveryTarget {
-    /// An account of this system, delivered to its INBOX.
+    /// Into a mailbox of an account of this system.
     Local {
         /// The account.
         account: AccountId,
@@ -186,11 +187,11 @@ pub enum RecipientState {
     Delivered,
     /// Accepted by another server.
     Relayed {
-        /// Its name.
+        /// That server's name.
         host: String,
-        /// Whether it offers DSN and so sends further reports itself (RFC 3461 §5.2.2).
+        /// Whether that server offers DSN and so sends further reports itself (RFC 3461 §5.2.2).
         dsn: bool,
-        /// Its last reply.
+        /// That server's last reply.
         reply: String,
     },
     /// Failed permanently: `last_failure` has the reason.
@@ -200,7 +201,7 @@ pub enum RecipientState {
 /// A failed attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastFailure {
-    /// Time of the attempt, wall clock.
+    /// Wall-clock time of the attempt.
     pub at: Timestamp,
     /// Enhanced status code, such as `4.4.1` (RFC 3463).
     pub status: String,
@@ -414,7 +415,7 @@ impl Recipient {
         self.state != RecipientState::Pending
     }
 
-    /// Returns the address as the directory has it; `None` for an address literal.
+    /// Returns the address in the form that the directory uses; `None` for an address literal.
     pub fn directory_address(&self) -> Option<Address> {
         self.address.address()
     }

@@ -15,9 +15,9 @@ use crate::smtp::codec::parameter::Notify;
 pub struct ResolvedRecipient {
     /// The address in RCPT; `<postmaster>` without a domain is replaced by the full address.
     pub address: SmtpAddress,
-    /// ORCPT.
+    /// The ORCPT parameter of RCPT.
     pub original: Option<String>,
-    /// NOTIFY.
+    /// The NOTIFY parameter of RCPT.
     pub notify: Option<Notify>,
     /// Local accounts that receive the message.
     pub accounts: Vec<Arc<Account>>,

@@ -26,7 +26,7 @@ impl RecipientFailure {
         Self { is_temporary: true, status: status.to_owned(), text: text.into(), host }
     }
 
-    /// Creates a final failure.
+    /// Creates a permanent failure.
     pub fn permanent(status: &str, text: impl Into<String>, host: Option<String>) -> Self {
         Self { is_temporary: false, status: status.to_owned(), text: text.into(), host }
     }

@@ -12,7 +12,7 @@ use crate::sieve::HeaderEdit;
 pub struct Filing {
     /// The account.
     pub account: AccountId,
-    /// The copies.
+    /// The copies to store, in the order in which the script filed them.
     pub copies: Vec<FiledCopy>,
     /// The script's changes to the header.
     pub edits: Vec<HeaderChange>,
@@ -32,9 +32,9 @@ pub struct FiledCopy {
 /// A change of the header (RFC 5293).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HeaderChange {
-    /// Adds a field at the top.
+    /// Adds a field (name, value) at the top.
     AddFirst(String, String),
-    /// Adds a field at the end.
+    /// Adds a field (name, value) at the end.
     AddLast(String, String),
     /// Deletes the field at this position.
     Delete(u32),

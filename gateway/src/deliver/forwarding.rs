@@ -25,7 +25,7 @@ pub enum Restriction {
     FailsDmarc,
 }
 
-/// What restrictions have changed for one queue entry.
+/// The changes that restrictions have made to the recipients of one queue entry.
 #[derive(Debug, Default)]
 pub struct RestrictedForwards {
     /// Remote recipients of junk that are put on hold, because no local mailbox receives the message instead.
@@ -34,9 +34,9 @@ pub struct RestrictedForwards {
 }
 
 impl RestrictedForwards {
-    /// Applies a restriction to `destinations`, which are what `address` resolves to or, for a group, what
-    /// its members resolve to. Accounts that only forward get a local copy. For junk, addresses at other
-    /// systems are removed if another destination remains.
+    /// Applies a restriction to `destinations`, the result of resolving `address` or, for a group, its
+    /// members. Accounts that only forward get a local copy. For junk, addresses at other systems are removed
+    /// if another destination remains; otherwise they are marked for the hold.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -64,8 +64,8 @@ impl RestrictedForwards {
         }
     }
 
-    /// Exempts from the hold each address that also gets the message through a recipient for which it is not
-    /// junk. `recipients` are all recipients of the message, each with whether the message is junk for it.
+    /// Exempts an address from the hold if a recipient with a verdict other than junk also forwards to it.
+    /// `recipients` yields every recipient of the message, paired with `true` if its verdict is junk.
     pub fn exempt_clean<'a>(&mut self, recipients: impl Iterator<Item = (&'a mut ResolvedRecipient, bool)>) {
         if self.held.is_empty() {
             return;

@@ -15,12 +15,12 @@ use crate::limits::JOURNAL_HEADER_OCTETS;
 use crate::smtp::codec::SmtpAddress;
 use crate::trace::{Trace, steps};
 
-/// A copy to queue.
+/// An archive copy that is ready to be queued.
 #[derive(Debug)]
 pub struct JournalCopy {
-    /// Its queue id.
+    /// The copy's own queue id.
     pub id: QueueId,
-    /// Its envelope: from the postmaster of the domain to the archive.
+    /// The copy's envelope: from the postmaster of the domain to the archive.
     pub envelope: Envelope,
 }
 
@@ -35,7 +35,7 @@ impl JournalCopy {
         ))
     }
 
-    /// Adds the copy to the trace of the message with this id.
+    /// Records the copy in the trace of the original message, which has the queue id `message`.
     pub(crate) fn record(&self, trace: &Trace, message: QueueId) {
         let archive = self.envelope.logged_recipients();
         trace.record(steps::step("journaled").with("recipient", archive).of(message));
@@ -44,8 +44,8 @@ impl JournalCopy {
 
 impl Journal {
     /// Looks up the archives of `domains`, which are the domains of the sender and the recipients.
-    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive. `None` if
-    /// there is no archive.
+    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive. Returns
+    /// `None` if there is no archive.
     pub async fn find<'a>(
         directory: &Directory,
         domains: impl Iterator<Item = DomainId>,

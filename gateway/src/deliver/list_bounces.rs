@@ -34,7 +34,7 @@ pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
         match member.await {
             Ok(Some((list, member))) => record(directory, &list, &member).await,
             Ok(None) => {}
-            Err(error) => tracing::warn!(%list, %error, "cannot look up the member of a bounce"),
+            Err(error) => tracing::warn!(%list, %error, "cannot look up the member to count a bounce"),
         }
     }
 }

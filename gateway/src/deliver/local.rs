@@ -25,7 +25,7 @@ use crate::net::Reservation;
 use crate::sieve::{self, HeaderEdit};
 use crate::trace::{Trace, steps};
 
-/// Reason in the message trace.
+/// The reason that the message trace gives for a script's decision.
 const MAIL_FILTER: &str = "mail filter";
 
 /// A message in memory, ready for delivery.
@@ -38,11 +38,11 @@ pub struct LoadedMessage {
     queued_body: Option<BodyRef>,
     /// Whether the header was edited for a single copy. If so, `octets` includes the envelope's added header.
     is_edited: bool,
-    /// Reserved for `octets`.
+    /// The memory reservation for `octets`.
     _memory: Option<Reservation>,
 }
 
-/// Where a copy is stored, with which flags and why, and the id of the operation.
+/// How one copy is stored: its operation id, its mailbox and its flags.
 struct Place {
     operation: OperationId,
     target: MailboxTarget,
@@ -52,7 +52,7 @@ struct Place {
 }
 
 impl LoadedMessage {
-    /// Summarizes the message. `entry` is its queue entry, if it has one.
+    /// Wraps the message and computes its summary. `entry` is its queue entry, if it has one.
     pub async fn new(octets: Bytes, entry: Option<&Entry>, memory: Option<Reservation>) -> Result<Self> {
         let summary = offload::summarize(octets.clone()).await;
         let summary =
@@ -203,7 +203,7 @@ impl LocalDelivery {
         Ok(())
     }
 
-    /// Stores one copy. An accepted message may exceed the quota.
+    /// Stores one copy. No quota is enforced here, so an accepted message may exceed it.
     async fn store(
         &self,
         envelope: &Envelope,
@@ -279,7 +279,7 @@ fn local_copies(
 ) -> Vec<LocalCopy> {
     let mut bodies: HashMap<DomainId, DomainBody> = HashMap::new();
     let copy = |recipient: usize| match envelope.recipients[recipient].target {
-        // This recipient's script has rejected the message.
+        // The recipient is already final, for example because its script has rejected the message.
         _ if envelope.recipients[recipient].is_final() => None,
         DeliveryTarget::Local { account, domain } => {
             let domain_body = bodies.entry(domain).or_default().clone();

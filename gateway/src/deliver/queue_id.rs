@@ -1,5 +1,5 @@
 //! Keeps queue ids unique. An id consists of a millisecond timestamp and 36 random bits, so two messages can
-//! draw the same id. The first message to be queued reserves the id. The reservation outlasts the delivery,
+//! get the same id. The first message to be queued reserves the id. The reservation outlasts the delivery,
 //! because the operation ids of the message's copies are derived from the queue id.
 
 use sterna_storage::kv::{Transaction, idempotency};

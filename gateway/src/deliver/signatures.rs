@@ -9,8 +9,8 @@ use sterna_storage::types::DomainName;
 use crate::message::{dkim, offload};
 
 /// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
-/// empty if this server has no keys for that domain. If a key is not usable, the message is sent without a
-/// signature and the error is logged for the administrator.
+/// empty if this server has no keys for that domain. If a key is not usable, the error is logged and the
+/// result is empty too, so the message is sent unsigned.
 pub async fn sign(
     directory: &Directory,
     signers: &dkim::SignerCache,

@@ -35,6 +35,6 @@ mod tests {
         assert_eq!((reply_for(&full).code(), reply_for(&full).enhanced()), (452, Some(E(4, 3, 1))));
         assert_eq!(reply_for(&Error::Unavailable("bucket away".into())).code(), 451);
         assert_eq!(reply_for(&Error::OverQuota("account".into())).enhanced(), Some(E(4, 2, 2)));
-        assert!(!reply_for(&Error::Corrupt("x".into())).text().contains('x'), "details are only in the log");
+        assert!(!reply_for(&Error::Corrupt("x".into())).text().contains('x'), "the reply reveals details");
     }
 }

@@ -40,7 +40,7 @@ impl Default for DnsConfig {
     }
 }
 
-/// The resolver cannot be set up.
+/// Error in setting up the resolver.
 #[derive(Debug, thiserror::Error)]
 #[error("DNS resolver: {0}")]
 pub struct DnsError(String);

@@ -117,7 +117,7 @@ async fn routes_follow_dns_records() {
     assert_eq!(two[1].addresses, ["127.0.0.4".parse::<std::net::IpAddr>().expect("an address")]);
     assert_eq!(labels(route("plain.test").await.expect("a route")), ["plain.test [127.0.0.5]"]);
     assert_eq!(labels(route("partly.test").await.expect("a route")), ["second.test [127.0.0.4]"]);
-    assert!(whole("partly.test").await.expect("a route").is_complete, "a host without an address is none");
+    assert!(whole("partly.test").await.expect("a route").is_complete, "an MX without an address is ignored");
     assert_eq!(route("alias.test").await.expect("a route").len(), 2);
     assert_eq!(route("null.test").await.map_err(status), Err("5.1.10"));
     assert_eq!(route("hollow.test").await.map_err(status), Err("5.4.4"));
@@ -223,6 +223,6 @@ async fn validated_answers_are_kept_for_their_ttl() {
     drop(zone);
     assert_eq!(resolver.validated("x.test", RecordType::MX).await, Ok(first));
     assert_eq!(resolver.validated("_25._tcp.mx.test", RecordType::TLSA).await, Ok(none));
-    assert!(resolver.validated("mx.test", RecordType::A).await.is_err(), "not asked before");
-    assert!(resolver.validated_now("x.test", RecordType::MX).await.is_err(), "asks in any case");
+    assert!(resolver.validated("mx.test", RecordType::A).await.is_err(), "this query is not cached");
+    assert!(resolver.validated_now("x.test", RecordType::MX).await.is_err(), "must bypass the cache");
 }

@@ -51,7 +51,7 @@ pub enum UpdateError {
     #[error("invalid record: {0}")]
     Record(String),
     /// The records have changed since they were read.
-    #[error("the zone has changed since it was read, so that nothing was published: try again")]
+    #[error("the zone has changed since it was read, so nothing was published: try again")]
     Outdated,
 }
 

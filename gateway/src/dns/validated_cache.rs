@@ -79,7 +79,7 @@ impl ValidatedCache {
         self.0.try_get_with(query, ask).await.map(|cached| cached.answer)
     }
 
-    /// Forgets an answer.
+    /// Evicts the answer to `query`.
     pub(super) async fn remove(&self, query: &ServerQuery) {
         self.0.invalidate(query).await;
     }

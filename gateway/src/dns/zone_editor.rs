@@ -13,13 +13,13 @@ const STRING_OCTETS: usize = 255;
 /// The types of records that can be changed. SOA, NS and address records cannot be changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordKind {
-    /// MX
+    /// An MX record.
     Exchange,
-    /// TXT
+    /// A TXT record.
     Text,
-    /// SRV
+    /// An SRV record.
     Service,
-    /// CNAME
+    /// A CNAME record.
     Alias,
 }
 
@@ -197,7 +197,7 @@ impl ZoneEditor {
 }
 
 fn parse_name(name: &str) -> Result<Name, UpdateError> {
-    dns_name(name).ok_or_else(|| UpdateError::Record(format!("{name} is not a name in DNS")))
+    dns_name(name).ok_or_else(|| UpdateError::Record(format!("{name} is not a valid DNS name")))
 }
 
 fn condition(name: &Name, class: DNSClass, kind: RecordType) -> Record {

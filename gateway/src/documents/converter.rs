@@ -115,7 +115,7 @@ mod tests {
         let collect = |piece: &[u8]| text.extend_from_slice(piece);
         let converter = DocumentConverter::new(program, arguments);
         let conversion = converter.convert(pieces, Decoder::identity(), deadline, collect).await;
-        (conversion.expect("pieces without an error"), text)
+        (conversion.expect("the input stream cannot fail"), text)
     }
 
     #[tokio::test]

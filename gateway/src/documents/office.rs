@@ -69,7 +69,7 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
             return Err(unreadable("too large when unpacked"));
         }
     }
-    if is_document { Ok(()) } else { Err(unreadable("an archive, but no office document")) }
+    if is_document { Ok(()) } else { Err(unreadable("the archive is not an office document")) }
 }
 
 fn write_xml(xml: &mut impl BufRead, markup: &Markup, out: &mut TextOutput<'_>) -> Result<(), DocumentError> {

@@ -1,5 +1,6 @@
 //! Circuit breaker of a filter. After several consecutive failures the filter is skipped, until it has
-//! scanned a test message successfully. A milter is tested with a real message, and any decision counts.
+//! scanned a test message successfully. A milter is tested with a real message, and any decision on that
+//! message closes the breaker.
 
 use std::time::Instant;
 
@@ -7,7 +8,7 @@ use parking_lot::Mutex;
 
 use crate::limits;
 
-/// State of a filter.
+/// Tracks the consecutive failures of one filter.
 #[derive(Debug, Default)]
 pub(super) struct CircuitBreaker {
     state: Mutex<State>,
@@ -17,18 +18,18 @@ pub(super) struct CircuitBreaker {
 struct State {
     /// Number of failures since the last success.
     failures: u32,
-    /// When a test message may be sent.
+    /// When the next test message may be sent; `None` while the breaker is closed.
     test_at: Option<Instant>,
 }
 
 /// What to do with a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Permit {
-    /// Scan it.
+    /// Scan the message.
     Scan,
     /// Scan a test message first.
     Test,
-    /// The filter is not available.
+    /// Skip the filter, because it is unavailable.
     Skip,
 }
 
@@ -50,7 +51,7 @@ impl CircuitBreaker {
         *self.state.lock() = State::default();
     }
 
-    /// Counts a failure. Returns whether the filter is unavailable from now on.
+    /// Counts a failure. Returns `true` if this failure opens the breaker.
     pub(super) fn failed(&self, now: Instant) -> bool {
         let mut state = self.state.lock();
         state.failures += 1;

@@ -71,7 +71,7 @@ impl Lessons {
     pub async fn run(mut self) {
         while let Some(moved) = self.moves.recv().await {
             if let Err(error) = self.teach(&moved).await {
-                tracing::warn!(%error, "filters have not learned from a move");
+                tracing::warn!(%error, "cannot read moved messages, filters not trained");
             }
         }
     }
@@ -117,8 +117,8 @@ fn class_of(from: Option<SpecialUse>, to: Option<SpecialUse>) -> Option<Class> {
 
 fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time::error::Elapsed>) {
     match learned.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-        Ok(()) => tracing::debug!(filter, "filter has learned from a move"),
-        Err(error) => tracing::warn!(filter, %error, "filter does not learn"),
+        Ok(()) => tracing::debug!(filter, "filter trained with a moved message"),
+        Err(error) => tracing::warn!(filter, %error, "cannot train the filter"),
     }
 }
 

@@ -59,7 +59,7 @@ impl Filters {
         Self(configured.filter_map(|(protocol, config)| Some(filter(protocol, config.as_ref()?))).collect())
     }
 
-    /// Scans a message. Never fails: a filter that does not answer in time yields `NotScanned`.
+    /// Scans a message. Never fails: a filter that fails or times out yields `NotScanned`.
     pub async fn scan(&self, request: ScanRequest<'_>) -> Vec<Scan> {
         join_all(self.0.iter().map(async |filter| Scan {
             filter: filter.protocol.name(),

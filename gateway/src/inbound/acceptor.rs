@@ -13,7 +13,7 @@ use crate::trace::Trace;
 /// Takes responsibility for received messages. Cheap to clone.
 #[derive(Clone)]
 pub enum Acceptor {
-    /// Stores messages in INBOX or in the queue.
+    /// Stores messages in a mailbox or in the queue.
     Deliverer(Deliverer),
     /// Accepts messages on behalf of the primary region.
     Backup(BackupMx),

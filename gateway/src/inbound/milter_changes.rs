@@ -60,7 +60,7 @@ impl PendingMessage {
             Ok(address) => Some(address),
             Err(_) if given.is_empty() && matches!(edit, EnvelopeEdit::Sender(_)) => None,
             Err(error) => {
-                tracing::warn!(id = %self.id, given, %error, "milter has sent an invalid address, it is ignored");
+                tracing::warn!(id = %self.id, given, %error, "invalid address from a milter ignored");
                 return Ok(());
             }
         };
@@ -85,7 +85,7 @@ impl PendingMessage {
                         Admission { wanted: ResolvedRecipient::remote(mailbox), domain: None }
                     }
                     Err(reply) if reply.code() >= 500 => {
-                        tracing::warn!(id = %self.id, given, %reply, "recipient of a milter is refused");
+                        tracing::warn!(id = %self.id, given, %reply, "recipient added by a milter refused");
                         return Ok(());
                     }
                     Err(reply) => return Err(reply),

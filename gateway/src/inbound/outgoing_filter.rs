@@ -46,7 +46,7 @@ impl OutgoingFilter {
     ///
     /// # Errors
     ///
-    /// The error is the reply to the client: `550` for spam and malware, `450` to accounts that have sent too
+    /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
     /// many such messages, `451` if a filter defers the message.
     pub(super) async fn check(
         &self,
@@ -60,11 +60,11 @@ impl OutgoingFilter {
         match counters.total(counter(account)).await {
             Ok(count) if count >= OUTGOING_SPAM => return Err(SUSPENDED),
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "cannot read how much spam an account has sent"),
+            Err(error) => tracing::debug!(%error, "cannot read the account's spam counter"),
         }
         let Some(found) = self.scan(peer, account, intake).await? else { return Ok(()) };
         let (id, login) = (intake.id, &account.address);
-        tracing::warn!(%id, account = %login, found, peer = %peer.address, "spam or malware of an account refused");
+        tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
         // The message is refused in any case, so it does not matter if the counter cannot be updated. Several
         // messages that were scanned at the same time may each reach the limit. That is harmless, because

@@ -147,7 +147,7 @@ mod tests {
 
     const HALF_PAST: i64 = 1_800_001_800;
 
-    /// Offers a message, and counts it if it may be sent. Returns the text of the refusal.
+    /// Checks a message against the limits, and counts it if it passes. Returns the refusal, if any.
     fn send(limits: &RateLimits, from: (&str, &str), is_confirmed: bool, at: i64) -> Option<String> {
         let (client, sender) = (from.0.parse().expect("an address"), from.1.parse().ok());
         let source = Source { client, sender: &sender, now: Timestamp::from_secs(at) };

@@ -41,7 +41,7 @@ const FORWARDING_LOOP: Reply =
 pub struct Submitter {
     /// The account.
     pub account: AccountId,
-    /// Its domain.
+    /// The account's domain.
     pub domain: DomainId,
     /// Maximum recipients at other systems within a day.
     pub recipients_per_day: u32,
@@ -58,10 +58,9 @@ pub struct PendingMessage {
     pub incoming: ReceivedMessage<Admission>,
     /// Memory reserved for the message.
     pub(super) memory: Reservation,
-    /// The account that submitted it, and the domain that it is sent from; `None` for mail from other
-    /// systems.
+    /// The account that submitted the message; `None` for mail from other systems.
     pub submitter: Option<Submitter>,
-    /// The shared mailbox that it was submitted for.
+    /// The shared mailbox on behalf of which the message was submitted, if any.
     pub sent_as: Option<Arc<Account>>,
     /// Signature fields, placed below this server's Received field and above the message.
     pub signatures: String,
@@ -302,7 +301,7 @@ fn remote_recipients(envelope: &Envelope) -> u32 {
 /// Returns the reply to an account that may send again after `wait`.
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
-    if let Ok(wait) = wait.inspect_err(|error| tracing::warn!(%error, "cannot read when an account may send"))
+    if let Ok(wait) = wait.inspect_err(|error| tracing::warn!(%error, "cannot read the sending limit's end"))
     {
         text.push_str(&format!(", try again after {}", date::rfc5322(Timestamp::now().plus(wait))));
     }
@@ -368,7 +367,7 @@ fn has_plain_headers(message: &[u8]) -> bool {
     own.all(|part| header(&part.header).is_none_or(<[u8]>::is_ascii))
 }
 
-/// Reply to an accepted message, with its queue id.
+/// Returns the reply to an accepted message, with its queue id.
 pub fn queued_reply(id: QueueId) -> Reply {
     Reply::with_text(250, EnhancedCode(2, 0, 0), format!("OK, queued as {id}"))
 }
@@ -396,7 +395,7 @@ mod tests {
             let sender = Some(sender.parse().expect("valid"));
             let recipient = recipient.parse().expect("valid");
             let recipients = [Recipient::new(recipient, DeliveryTarget::Remote, Timestamp::from_secs(0))];
-            required_extensions(&declared, &sender, &recipients, &message.into()).await.expect("looked at")
+            required_extensions(&declared, &sender, &recipients, &message.into()).await.expect("inspected")
         };
         let (plain, ann, bob) = ("Subject: x\r\n\r\nhello", "ann@x.example", "bob@y.example");
         assert_eq!(asked(ann, bob, plain).await, (BodyKind::SevenBit, false));

@@ -46,9 +46,9 @@ pub(super) struct Record {
     pub(super) of_subdomains: Policy,
     /// `np`: the policy for subdomains that do not exist.
     pub(super) of_missing_subdomains: Policy,
-    /// `adkim=s`.
+    /// `adkim=s`: whether DKIM alignment is strict.
     pub(super) is_dkim_strict: bool,
-    /// `aspf=s`.
+    /// `aspf=s`: whether SPF alignment is strict.
     pub(super) is_spf_strict: bool,
     /// `rua`: whether the record requests reports.
     pub(super) wants_reports: bool,
@@ -106,7 +106,7 @@ impl Record {
     }
 }
 
-/// Parses any text as a record.
+/// Runs the record parser on arbitrary input, for fuzzing.
 #[cfg(any(test, fuzzing))]
 pub(in crate::checks) fn parse_any(text: &[u8]) {
     let _ = (is_dmarc(text), Record::parse(text));

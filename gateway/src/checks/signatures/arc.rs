@@ -180,7 +180,7 @@ fn seal(field: &[u8], expected_validity: &str) -> Result<Seal, &'static str> {
     })
 }
 
-/// Parses the signatures of any message.
+/// Runs the DKIM and ARC parsers on an arbitrary message, for fuzzing.
 #[cfg(any(test, fuzzing))]
 pub(in crate::checks) fn parse_any(message: &[u8], now: Timestamp) {
     let signed = SignedMessage::new(message);
@@ -197,7 +197,7 @@ fn by_instance<'a>(fields: &[RawField<'a>]) -> Vec<RawField<'a>> {
     sorted
 }
 
-/// Returns the value of `i`, which is the first tag in ARC-Authentication-Results.
+/// Returns the instance number of an ARC field, which is the value of its `i` tag.
 fn instance(value: &[u8]) -> Option<usize> {
     let text = String::from_utf8_lossy(value);
     let value = text.split(';').find_map(|tag| tag.trim().strip_prefix('i')?.trim_start().strip_prefix('='));

@@ -25,7 +25,7 @@ pub enum SignatureResult {
     Pass,
     /// The message was changed, or the signature has expired.
     Fail(&'static str),
-    /// The signature is valid, but not acceptable here.
+    /// This server does not accept the signature, whether it is valid or not.
     Policy(&'static str),
     /// The key could not be looked up.
     TempError(&'static str),

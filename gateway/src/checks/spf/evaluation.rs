@@ -54,11 +54,11 @@ pub struct SpfRequest<'a> {
     pub helo_name: &'a str,
     /// The domain to check: the sender's domain, or the HELO name.
     pub domain: &'a str,
-    /// Local part of the sender; `postmaster` if there is none.
+    /// Local part of the sender. If it is empty, the evaluation uses `postmaster`.
     pub local_part: &'a str,
 }
 
-/// Returns whether the domain permits the client. The caller must apply a timeout.
+/// Evaluates the domain's SPF record for the client. The caller must apply a timeout.
 pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResult {
     let domain = request.domain.strip_suffix('.').unwrap_or(request.domain);
     let is_name = domain.contains('.')
@@ -88,7 +88,7 @@ pub async fn has_record(resolver: &Resolver, domain: &str) -> bool {
     resolver.txt(domain).await.is_ok_and(|records| records.iter().any(|text| is_spf(text)))
 }
 
-/// Parses any text as a record and expands its macros.
+/// Parses arbitrary input as a record and expands its macros, for fuzzing.
 #[cfg(any(test, fuzzing))]
 pub(in crate::checks) fn parse_any(text: &[u8]) {
     let _ = is_spf(text);

@@ -8,7 +8,7 @@ use super::macros::MacroString;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SyntaxError;
 
-/// A record.
+/// A parsed SPF record: its directives in order, and its `redirect` modifier.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Record {
     pub(super) directives: Vec<Directive>,

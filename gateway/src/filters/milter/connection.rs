@@ -21,7 +21,7 @@ pub(super) struct Connection {
     stream: Either<TcpStream, UnixStream>,
     input: BytesMut,
     options: u32,
-    /// Longest wait for each response.
+    /// Timeout for each read and write.
     timeout: Duration,
 }
 

@@ -1,5 +1,5 @@
-//! Milters: programs that take part in the SMTP session, and may refuse and change mail. Sterna speaks version 6 of the
-//! protocol of libmilter.
+//! Milters: programs that take part in the SMTP session, and may refuse and change mail. Sterna speaks
+//! version 6 of the libmilter protocol.
 //!
 //! Reading order: `packet`, `connection` (one milter), `session` (all milters, for one SMTP connection),
 //! `edit` (applies the milters' changes to a message).

@@ -97,7 +97,7 @@ pub(crate) enum HeaderEdit {
 }
 
 impl HeaderEdit {
-    /// Returns the length of the field.
+    /// Returns the combined length of the field's name and value.
     pub(super) fn octets(&self) -> usize {
         let (Self::Add { name, value } | Self::Insert { name, value, .. } | Self::Change { name, value, .. }) =
             self;
@@ -207,7 +207,7 @@ pub(super) fn read_choice((command, mut data): (u8, Bytes)) -> io::Result<u32> {
     Ok(options)
 }
 
-/// Reads a response.
+/// Parses a packet from a milter as a response.
 pub(crate) fn response((command, data): (u8, Bytes)) -> io::Result<Response> {
     let response = match command {
         b'c' => Response::Continue,

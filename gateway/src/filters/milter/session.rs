@@ -50,7 +50,7 @@ pub struct MilterClient<'c> {
 pub struct MilterSession {
     milters: Milters,
     links: Vec<Link>,
-    /// The client's HELO name, use of TLS and account, as last sent to the milters.
+    /// The client's HELO name, whether it uses TLS, and its account, as last sent to the milters.
     greeting: Option<(String, bool, Option<String>)>,
 }
 
@@ -248,7 +248,7 @@ impl Milter {
                 *state = MessageState::Discarded;
                 Ok(())
             }
-            // After a refused recipient the message goes on.
+            // A refused recipient does not end the transaction.
             Ok(Response::Refuse(reply)) if stage == Stage::Recipient => Err(reply),
             Ok(Response::Refuse(reply)) => {
                 *state = MessageState::None;
@@ -295,7 +295,7 @@ impl Milter {
     }
 
     /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message is
-    /// none: the breaker must also open for a milter that fails only on the content.
+    /// not a decision, because the breaker must also open for a milter that fails only on the content.
     fn note_decision(&self, response: &Response) {
         if matches!(response, Response::Accept | Response::Discard | Response::Refuse(_)) {
             self.breaker.succeeded();
@@ -363,7 +363,7 @@ async fn judge(
 
 async fn reserve(memory: &mut Reservation, octets: usize) -> io::Result<()> {
     let grown = memory.grow_to(octets, limits::MEMORY_TIMEOUT).await;
-    grown.map_err(|_| io::Error::other("no memory for the changes that it wants"))
+    grown.map_err(|_| io::Error::other("no memory for the milter's changes"))
 }
 
 fn unexpected(response: &Response) -> io::Error {
