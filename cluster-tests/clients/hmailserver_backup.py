@@ -72,7 +72,7 @@ for number in range(count):
     expected[name].append([hashlib.sha256(text).hexdigest(), names, list(time.localtime(arrived)[:6])])
 
 if sys.argv[3:] == ["--public"]:
-    # Anyone reads Trash, and a group also writes there. The folder below it is for bob alone.
+    # Anyone may read Trash, and a group may also write to it. Only bob has rights on its subfolder.
     trash = add(backup, "Folders", "Folder", Name="Trash", Subscribed=1)
     closed = add(trash, "Folders", "Folder", Name="Closed", Subscribed=1)
     for folder, kind, rights, holder in ((trash, 2, 3, "Anyone"), (trash, 1, 19, "Staff"), (closed, 0, 2047, "bob@old.test")):

@@ -1,4 +1,4 @@
-"""Python's imaplib: login, folders, append, search, sort, threads, flags, copy, expunge, and IDLE by hand.
+"""Python's imaplib: login, folders, append, search, sort, threads, flags, copy and expunge.
 
 Arguments: IMAP port, IMAPS port, CA file, login, password, a subject that must be in INBOX.
 """
@@ -22,18 +22,18 @@ client = imaplib.IMAP4("localhost", int(imap))
 assert "LOGINDISABLED" in client.capabilities, client.capabilities
 try:
     client.login(login, password)
-    raise SystemExit("a login in the clear was taken")
+    raise SystemExit("a login without TLS was accepted")
 except imaplib.IMAP4.error as error:
     assert "PRIVACYREQUIRED" in str(error), error
 ok(client.starttls(context))
 ok(client.login(login, password))
 assert int(ok(client.select("INBOX"))[0]) >= 1
 found = ok(client.uid("SEARCH", None, "SUBJECT", '"%s"' % subject))[0].split()
-assert found, "nothing found by subject"
+assert found, "SEARCH SUBJECT found no message"
 fetched = ok(client.uid("FETCH", found[0], "(UID FLAGS INTERNALDATE RFC822.SIZE ENVELOPE BODYSTRUCTURE)"))
 assert subject.encode() in fetched[0], fetched
 body = ok(client.uid("FETCH", found[0], "(BODY.PEEK[])"))[0][1]
-assert body.replace(b"\r\n", b"").count(b"\n") == 0, "a bare LF in a message"
+assert body.replace(b"\r\n", b"").count(b"\n") == 0, "the message contains a bare LF"
 assert client.logout()[0] == "BYE"
 
 with imaplib.IMAP4_SSL("localhost", int(imaps), ssl_context=context) as client:

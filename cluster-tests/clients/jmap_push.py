@@ -1,7 +1,7 @@
 """A push service on loopback and a JMAP client that subscribes to it. The package `http-ece` decrypts the messages.
 
 Arguments: step, login, password, port of the push service, its certificate and key, then the ports HTTP:MX:IMAP of each
-node. The name push.test leads to 127.0.0.1.
+node. The name push.test resolves to 127.0.0.1.
 """
 
 import http.server
@@ -142,8 +142,8 @@ def first():
 
 
 def later():
-    """Expects the push for the message that arrived while the push service was down, after the node that sent the
-    pushes had stopped."""
+    """Expects the push for a message that arrived while the push service was down. The node that sent the
+    earlier pushes had already stopped by then."""
     assert change("/mail")[1] == {"EmailDelivery": "4"}
 
 

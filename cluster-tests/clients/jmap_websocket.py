@@ -74,7 +74,7 @@ for text, kind in [("{", "notJSON"), ('{"id": "R2"}', "notRequest")]:
     assert (error["@type"], error["type"]) == ("RequestError", f"urn:ietf:params:jmap:error:{kind}"), error
 assert error["requestId"] == "R2"
 
-# RFC 9404 §4.1.2 and §4.2.1. `a` refers to a file that the same call creates.
+# RFC 9404 §4.1.2 and §4.2.1. `a` refers to a blob that the same call creates.
 fox = {"data": [{"data:asText": "The quick brown fox jumped over the lazy dog."}]}
 pieces = [{"data:asText": "How"}, {"blobId": "#b4", "length": 7, "offset": 3}, {"data:asText": "was t"},
           {"blobId": "#b4", "length": 1, "offset": 1}, {"data:asBase64": "YXQ/"}]

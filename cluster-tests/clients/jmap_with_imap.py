@@ -1,4 +1,4 @@
-"""The same account by JMAP and IMAP at once: state, changes, files, the absence note, events, and invalid requests.
+"""Uses one account by JMAP and IMAP at once: states, changes, blobs, vacation response, events, invalid requests.
 
 Arguments: HTTPS port, IMAPS port, CA file, login, password.
 """
@@ -113,12 +113,12 @@ assert imap.search(None, "ALL")[1] == [b"1"]
 imap.select("Archive")
 assert b"\\Flagged" in imap.fetch("1", "(FLAGS)")[1][0]
 imap.store("1", "+FLAGS", "\\Deleted")
-assert call("Email/get", ids=[first])["notFound"] == [first], "an Email with \\Deleted is invisible"
+assert call("Email/get", ids=[first])["notFound"] == [first], "an Email with \\Deleted must be invisible"
 imap.expunge()
 changes = call("Email/changes", sinceState=changes["newState"])
 assert (changes["updated"], changes["destroyed"]) == ([], [first]), changes
 
-# Files: a message is uploaded, imported once, and its attachment is loaded.
+# Blobs: upload a message, import it (a second import is refused), and download its attachment.
 message = (
     b"From: a@x.example\nSubject: file\nContent-Type: multipart/mixed; boundary=1\n\n--1\n\ntext\n--1\n"
     b"Content-Type: application/x-test; name=a.bin\nContent-Transfer-Encoding: base64\n\n" + b64encode(bytes(range(256)))
@@ -170,7 +170,7 @@ for kind, created, name, condition in [("Mailbox", boxes, "name", "parentId"), (
 changes = call("Quota/changes", sinceState=state)
 assert (changes["updated"], changes["updatedProperties"]) == (["Q0"], ["used"]), changes
 
-# The absence note.
+# The vacation response.
 note = {"isEnabled": True, "textBody": "Away", "fromDate": "2026-07-01T08:00:00Z", "toDate": "2036-07-02T09:00:00Z"}
 assert call("VacationResponse/set", update={"singleton": note})["updated"] == {"singleton": None}
 (stored,) = call("VacationResponse/get", ids=None)["list"]

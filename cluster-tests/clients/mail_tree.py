@@ -5,7 +5,7 @@ mail_tree.py fill PORT CA LOGIN PASSWORD SEPARATOR COUNT
 mail_tree.py add PORT CA LOGIN PASSWORD SEPARATOR TEXT
     adds one message to INBOX
 mail_tree.py dump PORT CA LOGIN PASSWORD
-    prints JSON: for each folder, in UID order, hash of the text, flags and date of each message; the subscriptions
+    prints JSON with the subscriptions and each folder's messages in UID order (hash of the text, flags, date)
 """
 
 import hashlib

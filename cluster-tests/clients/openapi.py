@@ -28,7 +28,7 @@ checked = set()
 
 
 def check(method, route, expected, body=None, query="", **parameters):
-    """Sends a request whose answer must have this status and the documented form."""
+    """Sends a request. Asserts that the response has the status `expected` and matches the documented schema."""
     path = route.format(**parameters) + query
     status, kind, text = call(method, path, body)
     assert status in (expected if isinstance(expected, tuple) else (expected,)), f"{method} {path}: {status} {text}"

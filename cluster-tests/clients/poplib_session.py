@@ -1,4 +1,4 @@
-"""Python's poplib: CAPA, STLS, LIST, UIDL, TOP, RETR, DELE, RSET, and that only QUIT removes.
+"""Python's poplib: CAPA, STLS, LIST, UIDL, TOP, RETR, DELE, RSET. Checks that only QUIT removes messages.
 
 Arguments: POP3 port, POP3S port, CA file, login, password. The maildrop must have three messages or more.
 """
@@ -14,7 +14,7 @@ client = poplib.POP3("localhost", int(pop3))
 assert "USER" not in client.capa() and "SASL" not in client.capa(), client.capa()
 try:
     client.user(login)
-    raise SystemExit("USER in the clear was taken")
+    raise SystemExit("USER without TLS was accepted")
 except poplib.error_proto as error:
     assert b"[AUTH]" in error.args[0], error
 client.stls(context)
@@ -23,7 +23,7 @@ for capability in ("TOP", "UIDL", "RESP-CODES", "AUTH-RESP-CODE", "PIPELINING", 
 client.user(login)
 try:
     client.pass_("wrong")
-    raise SystemExit("a wrong password was taken")
+    raise SystemExit("a wrong password was accepted")
 except poplib.error_proto as error:
     assert b"[AUTH]" in error.args[0], error
 client.user(login)
@@ -33,7 +33,7 @@ second = poplib.POP3_SSL("localhost", int(pop3s), context=context)
 second.user(login)
 try:
     second.pass_(password)
-    raise SystemExit("two sessions have one maildrop")
+    raise SystemExit("a second session opened the locked maildrop")
 except poplib.error_proto as error:
     assert b"[IN-USE]" in error.args[0], error
 second.quit()

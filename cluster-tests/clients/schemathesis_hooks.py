@@ -1,4 +1,4 @@
-"""What schemathesis must know about the admin API."""
+"""Schemathesis hooks for the admin API: string formats, an extra check, and a deserializer for NDJSON."""
 
 import json
 import string
@@ -19,7 +19,7 @@ schemathesis.openapi.format("idn-email", st.builds("{}@{}".format, local.filter(
 
 @schemathesis.check
 def form_is_accepted(ctx, response, case):
-    """A request of the documented form is not refused for its path or query."""
+    """Checks that the server can parse the path and query of every request that matches the schema."""
     is_valid = case.meta is not None and case.meta.generation.mode == GenerationMode.POSITIVE
     if is_valid and response.status_code == 400:
         message = response.json()["error"]["message"]

@@ -1,6 +1,6 @@
 """Logs in with SCRAM-SHA-256 (RFC 7677) to POP3 and ManageSieve, with Python's own cryptography.
 
-Arguments: ports of POP3S and ManageSieve, authority, login, password.
+Arguments: ports of POP3S and ManageSieve, CA file, login, password.
 """
 
 import base64

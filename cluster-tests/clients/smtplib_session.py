@@ -25,10 +25,10 @@ def message(subject):
 
 with smtplib.SMTP("localhost", int(submission)) as client:
     client.ehlo()
-    assert not client.has_extn("auth"), "AUTH is offered in the clear"
+    assert not client.has_extn("auth"), "AUTH is offered without TLS"
     try:
         client.sendmail(login, [recipient], b"Subject: no\r\n\r\nno\r\n")
-        raise SystemExit("submission without authentication was taken")
+        raise SystemExit("submission without authentication was accepted")
     except smtplib.SMTPException:
         pass
 
@@ -39,7 +39,7 @@ with smtplib.SMTP("localhost", int(submission)) as client:
         assert client.has_extn(extension), extension
     try:
         client.login(login, "wrong")
-        raise SystemExit("a wrong password was taken")
+        raise SystemExit("a wrong password was accepted")
     except smtplib.SMTPAuthenticationError as error:
         assert error.smtp_code == 535, error
     client.login(login, password)
@@ -50,7 +50,7 @@ with smtplib.SMTP("localhost", int(submission)) as client:
     assert list(refused) == ["nobody@" + domain] and refused["nobody@" + domain][0] == 550, refused
     try:
         client.sendmail("somebody-else@" + domain, [recipient], b"Subject: forged\r\n\r\nforged\r\n")
-        raise SystemExit("another's envelope sender was taken")
+        raise SystemExit("another user's address was accepted as envelope sender")
     except (smtplib.SMTPSenderRefused, smtplib.SMTPRecipientsRefused):
         pass
 

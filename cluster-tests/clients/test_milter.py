@@ -1,4 +1,4 @@
-"""A milter on libmilter. The subject of a message says what happens to it. Argument: the port."""
+"""A milter built on libmilter. The subject of each message selects the milter's action. Argument: the port."""
 
 import sys
 

@@ -32,7 +32,7 @@ impl Default for Authority {
         authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         authority.distinguished_name.push(DnType::CommonName, "Sterna test authority");
         let key = KeyPair::generate().expect("a key");
-        Self(CertifiedIssuer::self_signed(authority, key).expect("a certificate of its own"))
+        Self(CertifiedIssuer::self_signed(authority, key).expect("a self-signed certificate"))
     }
 }
 

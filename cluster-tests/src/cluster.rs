@@ -97,7 +97,7 @@ impl TestCluster {
         programs::run(Command::new("rm").arg("-rf").arg(self.nodes[place].data())).succeeded();
         let join = join_command(&self.nodes[by], 1);
         self.nodes[place].cli(&join.iter().map(String::as_str).collect::<Vec<_>>());
-        self.numbers[place] = self.numbers.iter().max().expect("three") + 1;
+        self.numbers[place] = self.numbers.iter().max().expect("three nodes") + 1;
     }
 
     /// Makes the running node at index `place` a voter.
@@ -116,7 +116,7 @@ impl TestCluster {
         wait_for("a leader", || {
             let status = self.status(seen_by);
             let groups = status["groups"].as_array().expect("groups");
-            let group = groups.iter().find(|one| one["name"] == group).expect("such a group");
+            let group = groups.iter().find(|one| one["name"] == group).expect("the group exists");
             let leader = group["leader"].as_u64()?;
             self.numbers.iter().position(|number| *number == leader)
         })
@@ -162,7 +162,7 @@ pub fn add(by: &TestServer, number: u64) {
 pub fn join_command(node: &TestServer, uses: usize) -> Vec<String> {
     let command = node.cli(&["cluster", "token", "--uses", &uses.to_string()]).stdout;
     let mut words = command.split_whitespace();
-    assert_eq!(words.next(), Some("sterna"), "no command: {command}");
+    assert_eq!(words.next(), Some("sterna"), "not a sterna command: {command}");
     words.map(str::to_owned).collect()
 }
 

@@ -51,7 +51,7 @@ impl NameServer {
             let mut server = Server::new(catalog);
             server.register_socket(socket);
             server.register_listener(listener, Duration::from_secs(5), 4096);
-            bound.send(address).expect("the starter waits");
+            bound.send(address).expect("the caller waits for the address");
             // Runs until the runtime is dropped.
             let _ = server.block_until_done().await;
         });
@@ -102,7 +102,7 @@ async fn bound_for_both() -> (UdpSocket, TcpListener) {
             return (socket, listener);
         }
     }
-    panic!("no port is free over both UDP and TCP");
+    panic!("no port is free for both UDP and TCP");
 }
 
 fn name(text: &str) -> Name {

@@ -35,12 +35,12 @@ impl Dovecot {
         }
         let folder = tempfile::tempdir().expect("a temporary folder");
         // Dovecot's processes run as several users, and all of them must be able to enter the folder.
-        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
+        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
         let certificates = certificates::generate(folder.path(), &["localhost"]);
         let dovecot = Self { folder, certificates, port: free_port() };
         let mail = dovecot.path("mail");
         fs::create_dir(&mail).expect("a writable folder");
-        std::os::unix::fs::chown(&mail, Some(USER), Some(USER)).expect("root may do that");
+        std::os::unix::fs::chown(&mail, Some(USER), Some(USER)).expect("chown succeeds as root");
         fs::write(dovecot.path("dovecot.conf"), dovecot.configuration()).expect("a writable folder");
         // Standard streams go to `/dev/null`, so that Dovecot's daemons keep none of the test's files open.
         let mut command = Command::new("dovecot");

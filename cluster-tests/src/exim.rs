@@ -34,7 +34,7 @@ impl Exim {
         let program = path.join("exim");
         fs::copy(unpacked(), &program).expect("a writable folder");
         for own in [path, &program] {
-            fs::set_permissions(own, fs::Permissions::from_mode(0o755)).expect("our own file");
+            fs::set_permissions(own, fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
         }
         fs::create_dir(path.join("spool")).expect("a writable folder");
         run(Command::new("chown").arg(USER).arg(path.join("spool"))).succeeded();

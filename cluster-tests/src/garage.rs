@@ -60,7 +60,7 @@ impl Garage {
         for step in steps {
             run(&mut service.command(step)).succeeded();
         }
-        wait_for("its S3 service", || TcpStream::connect(("127.0.0.1", port)).ok());
+        wait_for("Garage's S3 service", || TcpStream::connect(("127.0.0.1", port)).ok());
         service
     }
 

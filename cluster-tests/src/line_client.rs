@@ -84,8 +84,8 @@ impl LineClient {
 
     /// Does the TLS handshake. Returns an error if the server stops during the handshake.
     pub fn try_start_tls(self, authority: &Path) -> io::Result<Self> {
-        let Stream::Plain(stream) = self.stream else { panic!("TLS is on already") };
-        assert!(self.received.is_empty(), "the server spoke before TLS: {}", self.received.escape_ascii());
+        let Stream::Plain(stream) = self.stream else { panic!("TLS is already active") };
+        assert!(self.received.is_empty(), "data before the TLS handshake: {}", self.received.escape_ascii());
         let mut roots = RootCertStore::empty();
         let pem = fs::read(authority).expect("the authority's certificate");
         roots.add(CertificateDer::from_pem_slice(&pem).expect("PEM")).expect("a certificate");
@@ -100,7 +100,7 @@ impl LineClient {
     /// Sends octets unchanged.
     #[track_caller]
     pub fn send(&mut self, octets: &[u8]) {
-        self.try_send(octets).expect("a server that reads");
+        self.try_send(octets).expect("the server accepts the data");
     }
 
     /// Sends octets unchanged, to a server that may have closed the connection.
@@ -125,7 +125,7 @@ impl LineClient {
                 return Some(line);
             }
             if !self.receive() {
-                assert!(self.received.is_empty(), "half a line: {}", self.received.escape_ascii());
+                assert!(self.received.is_empty(), "closed within a line: {}", self.received.escape_ascii());
                 return None;
             }
         }
@@ -243,7 +243,7 @@ impl LineClient {
         match self.try_receive() {
             Ok(octets) => octets > 0,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                panic!("the server says nothing {}", self.awaited)
+                panic!("timed out waiting for the server {}", self.awaited)
             }
             Err(_) => false,
         }

@@ -58,7 +58,7 @@ impl MailFilter {
             let learned = folder.join("learned");
             fs::create_dir(&learned).expect("a writable folder");
             for (path, mode) in [(folder, 0o755), (&learned, 0o777)] {
-                fs::set_permissions(path, Permissions::from_mode(mode)).expect("an own folder");
+                fs::set_permissions(path, Permissions::from_mode(mode)).expect("chmod succeeds");
             }
             let mut command = Command::new("spamd");
             command.args([

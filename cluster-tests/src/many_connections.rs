@@ -61,7 +61,7 @@ impl ManyConnections {
                 connecting.spawn(async move {
                     let _turn = turn.acquire_owned().await;
                     converse((from, port), is_greeted, &words).await.unwrap_or_else(|error| {
-                        panic!("number {number} of {count}, from {from} to {port}: {error}")
+                        panic!("connection {number} of {count}, from {from} to {port}: {error}")
                     })
                 });
             }
@@ -117,7 +117,7 @@ impl ManyConnections {
             let _ = tokio::time::timeout(within, all).await;
             watched.len()
         });
-        assert_eq!(left, 0, "connections left after {within:?}");
+        assert_eq!(left, 0, "connections still open after {within:?}");
     }
 }
 

@@ -51,7 +51,7 @@ impl Network {
     /// Adds a proxy for the node at index `place`, which listens on `port`. Returns the proxy's port.
     pub fn add_proxy(&self, place: usize, port: u16) -> u16 {
         let door = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port on loopback");
-        let address = door.local_addr().expect("it listens");
+        let address = door.local_addr().expect("a bound socket");
         let network = self.clone();
         thread::spawn(move || {
             for caller in door.incoming().flatten() {
@@ -147,7 +147,7 @@ impl Network {
         let state = self.0.changed.wait_while(self.lock(), is_cut).expect(POISONED);
         if let Some(LinkFault::Slow(delay)) = trouble(&state) {
             drop(state);
-            #[expect(clippy::disallowed_methods, reason = "not a wait for anything: the delay itself")]
+            #[expect(clippy::disallowed_methods, reason = "the sleep is the simulated delay")]
             thread::sleep(delay);
         }
     }

@@ -1,4 +1,4 @@
-//! The web server at which a domain publishes its MTA-STS policy. It is run by `openssl s_server`.
+//! Runs `openssl s_server` as the web server at which a domain publishes its MTA-STS policy.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};

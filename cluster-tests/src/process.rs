@@ -31,7 +31,7 @@ impl Process {
 
     fn status(self, key: &str) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.0)).expect("a running process");
-        let line = status.lines().find(|line| line.starts_with(key)).expect("a line of every process");
+        let line = status.lines().find(|line| line.starts_with(key)).expect("the status has this field");
         let kib = line.split_whitespace().nth(1).and_then(|number| number.parse::<u64>().ok());
         kib.expect("a number of KiB") * 1024
     }

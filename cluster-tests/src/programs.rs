@@ -38,7 +38,7 @@ impl Run {
     pub fn failed(self) -> Self {
         assert!(
             !self.status.success(),
-            "it succeeded\n--- stdout\n{}--- stderr\n{}",
+            "the program succeeded, but should have failed\n--- stdout\n{}--- stderr\n{}",
             self.stdout,
             self.stderr
         );
@@ -78,7 +78,7 @@ pub fn run_within(command: &mut Command, input: &[u8], limit: Duration) -> Run {
         if Instant::now() > deadline {
             child.kill().expect("a child");
             child.wait().expect("a child");
-            panic!("{command:?} did not end\n{}", text(&stderr));
+            panic!("{command:?} timed out\n{}", text(&stderr));
         }
         std::thread::park_timeout(Duration::from_millis(10));
     };
@@ -102,7 +102,7 @@ pub fn python(script: &str) -> Command {
     command
 }
 
-/// Returns whether Python finds this package, such as one from PyPI.
+/// Returns whether Python can import this package.
 pub fn python_finds(package: &str) -> bool {
     run(Command::new("python3").args(["-c", &format!("import {package}")])).status.success()
 }

@@ -100,7 +100,7 @@ impl RelayHost {
         }
         let folder = tempfile::tempdir().expect("a temporary folder");
         // Postfix's processes run as the user `postfix`, which must be able to enter the folder.
-        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
+        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
         let certificates = certificates::generate(folder.path(), &[RELAY_NAME]);
         let relay = Self {
             folder,
@@ -153,7 +153,7 @@ impl RelayHost {
         let mut command = Command::new("saslpasswd2");
         command.args(["-p", "-c", "-u", RELAY_NAME, "-f"]).arg(self.path("sasldb")).arg(LOGIN);
         run_with(&mut command, PASSWORD.as_bytes()).succeeded();
-        fs::set_permissions(self.path("sasldb"), fs::Permissions::from_mode(0o644)).expect("our own file");
+        fs::set_permissions(self.path("sasldb"), fs::Permissions::from_mode(0o644)).expect("chmod succeeds");
     }
 
     fn write_configuration(&self, next_port: u16, settings: &str, services: &str) {
@@ -189,9 +189,9 @@ impl RelayHost {
     }
 }
 
-/// Keeps only the last value of each setting. Each Postfix process warns about repeated settings. The
-/// warnings could fill the log socket, which buffers ten lines, before the logging process has started, and
-/// Postfix would deadlock.
+/// Keeps only the last value of each setting, because each Postfix process warns about repeated settings. The
+/// log socket buffers only ten lines. If the warnings fill it before the logging process has started, Postfix
+/// deadlocks.
 fn without_repetitions(settings: &str) -> String {
     let pairs =
         settings.lines().map(|line| line.split_once(" = ").unwrap_or((line.trim_end_matches(" ="), "")));

@@ -84,7 +84,7 @@ pub struct Options {
     pub cluster: String,
     /// Additional sections of the configuration.
     pub settings: String,
-    /// Whether to leave the server certificate that the test CA has issued out of the configuration.
+    /// Whether the configuration omits the server certificate from the test CA.
     pub without_certificate: bool,
     /// Data folder; a temporary one by default.
     pub data: Option<PathBuf>,
@@ -235,7 +235,7 @@ impl TestServer {
 
     /// Starts the server's process, and does not wait until it is ready.
     pub fn launch(&mut self) {
-        assert!(self.child.is_none(), "it runs already");
+        assert!(self.child.is_none(), "the server is already running");
         let log = OpenOptions::new().create(true).append(true).open(self.log_path()).expect("a log");
         let errors = log.try_clone().expect("a log");
         let mut command = self.command(&["serve"]);
@@ -286,7 +286,7 @@ impl TestServer {
     /// Changes the configuration so that `sterna doctor` connects to this server's ports and trusts its
     /// certificate. The configuration must not have a section `[public]` yet.
     pub fn direct_doctor_here(&self) {
-        let text = fs::read_to_string(self.configuration()).expect("written by us");
+        let text = fs::read_to_string(self.configuration()).expect("a configuration");
         let text = text
             .replace("[outbound]\nport = 25\n", &format!("[outbound]\nport = {}\n", self.port(Service::Mx)))
             .replace("[doctor]\n", &format!("[doctor]\nauthority = {:?}\n", self.certificates.authority));

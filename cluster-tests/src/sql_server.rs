@@ -117,10 +117,10 @@ impl SqlServer {
             command.args(["--skip-test-db", "--auth-root-authentication-method=normal"]);
             return command;
         }
-        fs::set_permissions(&self.files.key, fs::Permissions::from_mode(0o600)).expect("an own file");
+        fs::set_permissions(&self.files.key, fs::Permissions::from_mode(0o600)).expect("chmod succeeds");
         if rustix::process::getuid().is_root() {
             for path in [self.folder.path(), &self.files.key] {
-                chown(path, Some(NOBODY), Some(NOBODY)).expect("root may");
+                chown(path, Some(NOBODY), Some(NOBODY)).expect("chown succeeds as root");
             }
         }
         let mut command = self.postgres("initdb");

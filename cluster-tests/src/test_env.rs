@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 /// Returns a number from an environment variable.
 pub fn setting(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|value| value.parse().unwrap_or_else(|_| panic!("{name} is a number")))
+    std::env::var(name).ok().map(|value| value.parse().unwrap_or_else(|_| panic!("{name} is not a number")))
 }
 
 /// Prints text that is shown even if the test passes, by bypassing cargo's output capture.

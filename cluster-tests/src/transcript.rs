@@ -31,7 +31,7 @@ pub fn play(server: &TestServer, file: &str) {
             stage.flush();
             stage.instruct(instruction, &place);
         } else {
-            assert!(line.is_empty() || line.starts_with('#'), "{place}: not a dialogue's line");
+            assert!(line.is_empty() || line.starts_with('#'), "{place}: invalid dialogue line");
         }
     }
     stage.flush();

@@ -109,7 +109,7 @@ fn recipe(server: &TestServer, service: &str, key: &str) -> Vec<String> {
         .filter(|line| !line.trim().starts_with('#'))
         .map(adapt)
         .collect();
-    assert!(!lines.is_empty(), "the recipe has no{key} of{service}");
+    assert!(!lines.is_empty(), "compose-webmail.yaml has no{key} under{service}");
     lines
 }
 

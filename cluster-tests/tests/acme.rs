@@ -113,7 +113,7 @@ fn cluster_shares_certificate_and_challenges() {
         connect(node, Service::Mx, HOST_NAME, &root).succeeded();
     }
     let orders = pebble.log().matches("Issued certificate").count();
-    assert_eq!(orders, 1, "one node orders for all");
+    assert_eq!(orders, 1, "only one node must order the certificate");
 }
 
 #[test]

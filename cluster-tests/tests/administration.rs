@@ -1,4 +1,4 @@
-//! What administrators meet in their first hour: errors name the mistake, and commands leave a usable server.
+//! Common first tasks of an administrator: errors name the mistake, and commands leave the server usable.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -151,7 +151,7 @@ fn server_writes_no_core_dumps() {
     setrlimit(Resource::Core, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
     let server = TestServer::start(&[]);
     let limits = fs::read_to_string(format!("/proc/{}/limits", server.pid())).expect("a running server");
-    let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).expect("in octets");
+    let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).expect("a limit");
     assert_eq!(core.split_whitespace().next(), Some("0"), "{core}");
 }
 
@@ -167,9 +167,9 @@ fn root_founds_cluster_as_owner_of_data_folder() {
     let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
     let node = node(&Options { settings, ..Options::default() });
     fs::create_dir_all(node.data()).expect("made");
-    chown(node.data(), Some(OWNER), Some(OWNER)).expect("root may do that");
+    chown(node.data(), Some(OWNER), Some(OWNER)).expect("allowed as root");
     let folder = node.configuration().parent().expect("a folder").to_owned();
-    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("our own folder");
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
     node.cli(&["cluster", "init"]);
     let key = fs::metadata(node.data().join("cluster.key")).expect("made");
     assert_eq!(key.uid(), OWNER);
@@ -195,7 +195,7 @@ fn root_restores_backup_as_owner_of_data_folder() {
     let owner = OWNER.to_string();
     run(Command::new("chown").args(["-R", &owner]).arg(server.data()).arg(backups.path())).succeeded();
     fs::set_permissions(key.parent().expect("a folder"), fs::Permissions::from_mode(0o755))
-        .expect("our own folder");
+        .expect("chmod succeeds");
     server.cli(&["backup", "restore", "--all", "--cluster-key", key.to_str().expect("UTF-8")]);
     let foreign = run(Command::new("find").arg(server.data()).args(["!", "-uid", &owner])).succeeded();
     assert_eq!(foreign.stdout, "");

@@ -6,7 +6,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 
 const PROTOCOLS: [&str; 5] = ["imap", "pop3", "smtp", "managesieve", "jmap"];
 
-/// Returns whether the password logs in over that protocol.
+/// Returns whether a login with `password` succeeds over `protocol`.
 fn logs_in(server: &TestServer, protocol: &str, password: &str) -> bool {
     let plain = BASE64_STANDARD.encode(format!("\0{}\0{password}", address("ann")));
     let basic = BASE64_STANDARD.encode(format!("{}:{password}", address("ann")));

@@ -50,7 +50,7 @@ fn queue_survives_wall_clock_jumps() {
     let clock = FakeClock::default();
     let mut server = TestServer::start_with(&["ann", "bob"], &options(&names, port, &clock, ""));
     mail::submit(&server, "ann", &["friend@later.test"], "Subject: later\r\n\r\nHello.\r\n");
-    is_tried_on(&server, "with a right clock");
+    is_tried_on(&server, "with a correct clock");
     for (leap, when) in [(LEAP, "six days ahead"), (0, "right again"), (-LEAP, "six days back"), (0, "right")]
     {
         clock.set(leap);
@@ -60,13 +60,13 @@ fn queue_survives_wall_clock_jumps() {
     clock.set(LEAP);
     server.kill();
     server.run();
-    is_tried_on(&server, "begun anew six days ahead");
+    is_tried_on(&server, "after a restart six days ahead");
     clock.set(0);
-    is_tried_on(&server, "and right at last");
+    is_tried_on(&server, "after the clock is corrected");
     let sink = Sink::accepting(remote, port);
     assert!(sink.wait_for(1)[0].contains("Subject: later"));
     wait_for("an empty queue", || mail::queue(&server).is_empty().then_some(()));
-    assert_eq!(mail::count(&server, "ann"), 0, "the sender gets no report");
+    assert_eq!(mail::count(&server, "ann"), 0, "the sender must get no report");
     assert_eq!(mail::count(&server, "bob"), 4, "all accepted messages are in the mailbox");
 }
 
@@ -80,15 +80,15 @@ fn queue_survives_clock_jumps_of_one_node() {
     let clocks: [FakeClock; 3] = Default::default();
     let trio = TestCluster::start_each(&["ann"], |place| options(&names, port, &clocks[place], &settings));
     mail::submit(&trio.nodes[0], "ann", &["friend@later.test"], "Subject: later\r\n\r\nHello.\r\n");
-    is_tried_on(&trio.nodes[0], "with right clocks");
+    is_tried_on(&trio.nodes[0], "with correct clocks");
     for clock in &clocks {
         clock.set(LEAP);
-        is_tried_on(&trio.nodes[0], "while one is ahead");
+        is_tried_on(&trio.nodes[0], "while one clock is ahead");
         clock.set(0);
-        is_tried_on(&trio.nodes[0], "while all are right again");
+        is_tried_on(&trio.nodes[0], "after all clocks are corrected");
     }
     let sink = Sink::accepting(remote, port);
     assert!(sink.wait_for(1)[0].contains("Subject: later"));
     wait_for("an empty queue", || mail::queue(&trio.nodes[1]).is_empty().then_some(()));
-    assert_eq!(mail::count(&trio.nodes[2], "ann"), 0, "the sender gets no report");
+    assert_eq!(mail::count(&trio.nodes[2], "ann"), 0, "the sender must get no report");
 }

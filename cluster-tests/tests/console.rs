@@ -60,8 +60,8 @@ fn await_qr_codes(browser: &Browser, count: usize) {
     wait_for("QR codes", || (browser.run(script) == count).then_some(()));
 }
 
-/// Checks the set-up of a phone and the ending of sessions on bob's page. Bob must have logged in by IMAP
-/// before.
+/// Checks that bob's page can set up a phone and disconnect his sessions. Bob must already have logged in by
+/// IMAP.
 fn check_devices(server: &TestServer, browser: &Browser) {
     await_qr_codes(browser, 1);
     let link = format!("https://{HOST_NAME}/email.mobileconfig?email=bob%40{DOMAIN}&signed=yes");
@@ -161,7 +161,7 @@ fn check_accounts(server: &TestServer, browser: &Browser) {
     browser.click("Save");
     let role = || server.cli(&["account", "role", &address("carol"), "--json"]).stdout;
     let role = wait_for("the role", || Some(role()).filter(|role| role.contains(DOMAIN)));
-    assert!(!role.contains("true"), "access to mail must be chosen: {role}");
+    assert!(!role.contains("true"), "mail access must be off by default: {role}");
     inspect(browser, "account");
     browser.click("Delete");
     browser.type_into(&format!("Type {} to confirm", address("carol")), &address("carol"));
@@ -250,7 +250,7 @@ fn check_personal_alias(server: &TestServer, browser: &Browser) {
     mail::wait_for_messages(server, "bob", 1);
     assert!(
         !server.cli(&["export", "--directory"]).stdout.contains(alias),
-        "`apply --prune` leaves it alone"
+        "a personal alias must not be part of the exported directory"
     );
 }
 
@@ -263,7 +263,7 @@ fn check_own_page(server: &TestServer, browser: &Browser) {
     }
     browser.log_in(&address("bob"), PASSWORD);
     browser.await_text("Absence note");
-    assert_eq!(browser.run("return document.querySelectorAll('nav a').length"), 1, "only the own page");
+    assert_eq!(browser.run("return document.querySelectorAll('nav a').length"), 1, "too many pages");
     browser.await_text("Access to mail");
     browser.click("Answer mail with this note");
     browser.type_into("Text", "I am \"away\".");

@@ -1,4 +1,4 @@
-//! Mail hosts with TLSA records, here Postfix: mail is sent only if the certificate matches.
+//! DANE: mail goes to a host with TLSA records only if its certificate matches them. Postfix is the host.
 
 use std::net::Ipv4Addr;
 

@@ -39,7 +39,7 @@ fn deleted_messages_and_folders_come_back() {
     assert_eq!(
         (&listed[0]["name"], &listed[0]["messages"]),
         (&"INBOX".into(), &2.into()),
-        "not the moved one"
+        "the moved message must not count as deleted"
     );
     assert_eq!((&listed[1]["name"], &listed[1]["mailbox_deleted"]), (&"Work/2026".into(), &true.into()));
     let messages = json(&server, &["account", "deleted", &ann, "--mailbox", "INBOX"]);
@@ -48,7 +48,7 @@ fn deleted_messages_and_folders_come_back() {
     let one = ["account", "undelete", &ann, "--mailbox", "INBOX", "--uid", "1"];
     assert_eq!(json(&server, &one)["restored"], 1);
     assert_eq!(json(&server, &one)["restored"], 0);
-    assert!(command(&mut wire, "NOOP").contains(&"* 1 EXISTS".to_owned()), "open sessions see it");
+    assert!(command(&mut wire, "NOOP").contains(&"* 1 EXISTS".to_owned()), "no EXISTS after the restore");
     assert_eq!(json(&server, &["account", "undelete", &ann, "--since", "2999-01-01"])["restored"], 0);
     assert_eq!(json(&server, &["account", "undelete", &ann, "--since", "1h"])["restored"], 2);
     assert_eq!(mail::messages(&server, "ann"), before[..2]);

@@ -35,7 +35,7 @@ impl Demo {
     fn expect(&mut self, text: &str) -> String {
         loop {
             let Ok(line) = self.lines.recv_timeout(TIMEOUT) else {
-                panic!("{text:?} did not come after\n{}", self.shown.join("\n"));
+                panic!("the demo did not print {text:?}; output so far:\n{}", self.shown.join("\n"));
             };
             self.shown.push(line.clone());
             if line.contains(text) {
@@ -47,7 +47,7 @@ impl Demo {
     /// Waits until the demo reports that it has stopped, and exits with status 0.
     fn ends(&mut self) {
         self.expect("Stopped");
-        let status = host::wait_for("the demo's end", || self.child.try_wait().expect("a child"));
+        let status = host::wait_for("the demo to exit", || self.child.try_wait().expect("a child"));
         assert_eq!(status.code(), Some(0));
     }
 }
@@ -118,6 +118,6 @@ fn cluster_demo_survives_loss_of_any_node() {
 /// Runs the demo's printed command that sends a message. That command spans several lines.
 fn paste_the_first(lines: &[String]) {
     let start = lines.iter().position(|line| line.contains("printf")).expect("a command to paste");
-    let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("its end");
+    let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("a last line");
     run(Command::new("sh").args(["-c", &lines[start..=start + end].join("\n")])).succeeded();
 }

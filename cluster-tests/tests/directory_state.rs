@@ -55,7 +55,7 @@ fn directory_follows_its_file() {
     assert_eq!((count(&planned), &planned["failed"]), (8, &0.into()), "{planned}");
     let applied = apply(FILE, &[]);
     assert_eq!((&applied["changes"], &applied["failed"]), (&planned["changes"], &0.into()));
-    assert_eq!(count(&apply(FILE, &[])), 0, "it can be repeated");
+    assert_eq!(count(&apply(FILE, &[])), 0, "a second apply must change nothing");
 
     let exported = server.cli(&["export", "--directory"]).stdout;
     assert!(exported.contains("Ann Müller") && exported.contains("dora@elsewhere.test"), "{exported}");

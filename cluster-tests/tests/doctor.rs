@@ -1,4 +1,5 @@
-//! `sterna doctor` on its schedule, with block lists and accepted findings; `sterna domain publish` with Knot DNS.
+//! Tests `sterna doctor` (its schedule, block lists and accepted findings), and `sterna domain publish` with
+//! Knot DNS.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -166,7 +167,7 @@ fn publish_changes_only_own_records() {
         assert!(diff.contains(line), "{line} in {diff}\n{}", knot.log());
     }
     assert!(publish(DOMAIN, &[]).failed().stderr.contains("confirm with --yes"));
-    assert_eq!(dig("", "SOA"), soa, "nothing has changed");
+    assert_eq!(dig("", "SOA"), soa, "the zone must not change without --yes");
 
     publish(DOMAIN, &["--yes"]).succeeded();
     assert_eq!((dig("", "SOA"), dig("", "NS")), (soa.replace(" 1 3600", " 2 3600"), servers));
@@ -242,11 +243,11 @@ fn doctor_connects_as_servers_and_programs_do() {
     server.cli(&["domain", "add", DOMAIN]);
     let [mx, imaps, submissions] =
         [Service::Mx, Service::Imaps, Service::Submissions].map(|one| server.port(one));
-    let configuration = fs::read_to_string(server.configuration()).expect("written by us");
+    let configuration = fs::read_to_string(server.configuration()).expect("a configuration");
     // `sterna doctor` reads the changed configuration, while the running server keeps the configuration with
     // which it started.
     let check = |(old, new): (&str, &str), expected: [(&str, u16, &str, &str); 3]| {
-        fs::write(server.configuration(), configuration.replace(old, new)).expect("ours");
+        fs::write(server.configuration(), configuration.replace(old, new)).expect("written");
         let findings = json(&server, &["doctor"]);
         for (name, port, state, text) in expected {
             let found = finding(&findings, &format!("{name} at 127.0.0.1:{port}"));

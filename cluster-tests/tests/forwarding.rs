@@ -8,7 +8,7 @@ use sterna_cluster_tests::smtp_sink::Sink;
 
 use crate::support::mail;
 
-/// A sender that fails DMARC here.
+/// A sender that fails DMARC at this server.
 const FORGED: &str = "x@bank.test";
 /// A sender that passes DMARC by SPF alone. Its DMARC policy is to reject mail that fails.
 const STRICT: &str = "x@strict.test";
@@ -30,7 +30,7 @@ struct Forwarder {
 impl Forwarder {
     fn start(policy: &str) -> Self {
         let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
-        // A report to the forged sender would arrive there too.
+        // `bank.test` also resolves to the sink, so the sink would get any report to the forged sender.
         for domain in ["far.test", "bank.test"] {
             names.add_address(domain, remote);
         }
@@ -68,7 +68,7 @@ impl Forwarder {
 
     /// Waits until all remaining queue entries are on hold, and returns their ids.
     fn held(&self) -> Vec<String> {
-        wait_for("the queue to come to rest", || {
+        wait_for("the queue to become idle", || {
             let listed = self.server.cli(&["queue", "list", "--json"]).stdout;
             let is_waiting = ["\"state\": \"waiting\"", "\"state\": \"active\""]
                 .iter()
@@ -149,7 +149,7 @@ fn clean_forward_is_not_held_with_junk() {
     for name in names {
         assert!(sent.contains(&format!("Delivered-To: {}", address(name))), "{name}: {sent}");
     }
-    assert_eq!(forwarder.held().len(), 1, "the group's members have an entry of their own");
+    assert_eq!(forwarder.held().len(), 1, "the group's members have a separate queue entry");
 }
 
 #[test]

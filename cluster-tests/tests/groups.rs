@@ -51,14 +51,14 @@ fn mailing_list_reaches_members_and_counts_bounces() {
     assert!(here.contains("\r\nList-Id: Developers <dev.example.test>\r\n"), "{here}");
     assert!(here.contains("\r\nFrom: ann@example.test\r\n"), "{here}");
     let there = sink.wait_for(1).remove(0);
-    assert_eq!(there.matches("DKIM-Signature: ").count(), 4, "the author's domain and the list's: {there}");
+    assert_eq!(there.matches("DKIM-Signature: ").count(), 4, "both author and list must sign: {there}");
     assert_eq!(value(&there, "List-Unsubscribe-Post"), "List-Unsubscribe=One-Click");
 
     let path = value(&there, "X-Mail-Args").trim_matches(['<', '>']).split('>').next().expect("a path");
     assert!(path.starts_with("dev-owner+"), "{path}");
     let report = "Content-Type: multipart/report; boundary=b\r\nSubject: failed\r\n\r\n--b\r\n\r\nAction: failed\r\n--b--";
     let away = "Auto-Submitted: auto-replied\r\nSubject: away\r\n\r\nI am away.";
-    assert!(send(&server, ("", path), away).starts_with("550"), "owners get no absence notes");
+    assert!(send(&server, ("", path), away).starts_with("550"), "owners must get no automatic replies");
     assert!(send(&server, ("", path), report).starts_with("250"));
     assert!(mail::wait_for_messages(&server, "ann", 1)[0].contains("Subject: failed"));
     let listed = server.cli(&["group", "members", &list]).succeeded().stdout;
@@ -66,11 +66,11 @@ fn mailing_list_reaches_members_and_counts_bounces() {
 
     assert!(
         send(&server, ("x@else.test", &list), "From: x@else.test\r\n\r\nHi").starts_with("550"),
-        "no member"
+        "mail from a non-member must be refused"
     );
     assert!(send(&server, (friend, &list), &format!("From: {friend}\r\n{away}")).starts_with("550"));
     let again = format!("From: {friend}\r\nList-Id: <dev.example.test>\r\n\r\nHi");
-    assert!(send(&server, (friend, &list), &again).starts_with("554"), "a loop");
+    assert!(send(&server, (friend, &list), &again).starts_with("554"), "a mail loop must be refused");
 
     let link = value(&there, "List-Unsubscribe").trim_matches(['<', '>']);
     let link = link.replace("https://localhost/", &format!("https://localhost:{https}/"));

@@ -60,7 +60,7 @@ fn tokens_of_identity_provider_log_in() {
     );
     let server = TestServer::start_with(&["ann"], &Options { settings: table, ..Options::default() });
     let ann = provider.token(&address("ann"), HOUR);
-    assert!(log_in(&server, &ann).contains("UNAVAILABLE"), "not: wrong password");
+    assert!(log_in(&server, &ann).contains("UNAVAILABLE"), "an outage must cause a temporary error");
     provider.start();
     wait_for("the keys of the provider", || log_in(&server, &ann).starts_with("t OK").then_some(()));
     provider.stop();

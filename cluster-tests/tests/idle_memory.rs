@@ -38,7 +38,7 @@ fn server_with(environment: Vec<(&'static str, &'static str)>) -> TestServer {
 /// Returns the server's anonymous memory in octets.
 fn memory(server: &TestServer) -> usize {
     let path = format!("/proc/{}/smaps_rollup", server.pid());
-    let text = fs::read_to_string(path).expect("the kernel reports it");
+    let text = fs::read_to_string(path).expect("a running server");
     let line = text.lines().find_map(|line| line.strip_prefix("Anonymous:")).expect("a line");
     let kib: usize = line.trim().trim_end_matches(" kB").parse().expect("a number");
     kib << 10
@@ -52,7 +52,7 @@ fn each_costs_at_most(server: &TestServer, most: usize, connect: impl Fn(usize) 
     let before = memory(server);
     let clients: Vec<LineClient> = (0..CLIENTS).map(&connect).collect();
     let cost = memory(server).saturating_sub(before) / CLIENTS;
-    assert!(cost <= most, "{cost} octets each");
+    assert!(cost <= most, "each client uses {cost} octets");
     drop((clients, first));
     wait_for("the server to release memory", || {
         (memory(server) <= before + CLIENTS * most / 4).then_some(())

@@ -65,13 +65,13 @@ fn rules_filter_mail_and_replace_no_script() {
     let script = || scene.server.cli(&["sieve", "get", ANN, SCRIPT]).stdout;
     assert!(import().contains("rule \"Archive\": it runs a function"));
     mail::send_text(scene.server.port(Service::Mx), ANN, "An Offer", "Hello.").expect("accepted");
-    wait_for("the folder of the rule", || {
+    wait_for("the rule to file the message", || {
         scene.as_ann("LIST \"\" Sent/R&-D RETURN (STATUS (MESSAGES))").contains("MESSAGES 1").then_some(())
     });
 
     scene.server.cli(&["sieve", "activate", ANN]);
     import();
-    assert_eq!(scene.active_script(), None, "she has turned it off");
+    assert_eq!(scene.active_script(), None, "the import must not reactivate the script");
     scene.put(SCRIPT, &script().replace("offer", "invoice"), &[]);
     assert!(import().contains("was edited here") && script().contains("invoice"));
     scene.server.cli(&["sieve", "delete", ANN, SCRIPT]);

@@ -172,7 +172,7 @@ fn allow_list_and_rate_limit_are_reported() {
     });
     let reason = "450 4.7.1 Rate limit of 2 messages an hour from this client";
     assert!(refusal.as_ref().is_some_and(|reply| reply.starts_with(reason)), "{refusal:?}");
-    assert!(send(&server, "plain.test", "").starts_with("250"), "another client");
+    assert!(send(&server, "plain.test", "").starts_with("250"), "the limit must not affect other clients");
     wait_for("the refusal in the trace", || {
         server.cli(&["trace", "--recipient", &address("ann"), "--json"]).stdout.contains(reason).then_some(())
     });

@@ -70,7 +70,7 @@ fn cluster_pushes_once_and_survives_failover() {
     service.step("first", &cluster.nodes);
 
     let sends = |node: &TestServer| node.log().contains("this node sends the push messages");
-    let sender = cluster.nodes.iter().rposition(sends).expect("one node has sent them");
+    let sender = cluster.nodes.iter().rposition(sends).expect("one node sends the pushes");
     cluster.nodes[sender].terminate();
     cluster.nodes[sender].wait();
     let other = &cluster.nodes[(sender + 1) % 3];
@@ -86,8 +86,8 @@ fn cluster_pushes_once_and_survives_failover() {
         (logins.contains("jmap") && logins.contains("imap")).then_some(())
     });
     let revoked = || logged("its credential is revoked");
-    assert_eq!(revoked(), 1, "the subscription of the app password");
+    assert_eq!(revoked(), 1, "only the app password's subscription must be revoked");
     other.cli(&["account", "password", &address("ann"), "--generate"]).succeeded();
     mail::deliver(other, "ann", "after another password");
-    wait_for("the end of the last subscription", || (revoked() > 1).then_some(()));
+    wait_for("the last subscription to be revoked", || (revoked() > 1).then_some(()));
 }

@@ -37,8 +37,8 @@ fn ldap_directory_checks_passwords() {
     assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
     assert!(log_in(&server, "bob", PASSWORD).starts_with("t OK"));
     ldap.kill();
-    assert!(log_in(&server, "ann", "third word").contains("UNAVAILABLE"), "not: wrong password");
-    assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"), "remembered");
+    assert!(log_in(&server, "ann", "third word").contains("UNAVAILABLE"), "expected a temporary error");
+    assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"), "the login must be cached");
     ldap.restart();
     assert!(log_in(&server, "ann", "third word").contains("AUTHENTICATIONFAILED"));
 }

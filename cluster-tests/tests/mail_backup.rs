@@ -164,7 +164,7 @@ fn scheduled_backup_without_target_is_reported() {
     std::fs::write(&file, "").expect("written");
     let settings = format!("[backup]\nstore = \"folder\"\nfolder = {:?}\n", file.join("backups"));
     let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
-    wait_for("the alarm", || {
+    wait_for("the failure metric", || {
         let (_, page) = server.get(Service::Monitoring, "/metrics")?;
         page.lines().any(|line| line == "sterna_backup_failed 1").then_some(())
     });

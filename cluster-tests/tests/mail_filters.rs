@@ -66,10 +66,10 @@ fn spamassassin_learns_from_moves() {
     let mut wire = mail::log_in(&server, "ann");
     mail::command(&mut wire, "SELECT INBOX");
     mail::command(&mut wire, "MOVE 1 Junk");
-    wait_for("a lesson", || (filter.learned() == (1, 0)).then_some(()));
+    wait_for("spamd to learn the message as spam", || (filter.learned() == (1, 0)).then_some(()));
     mail::command(&mut wire, "SELECT Junk");
     mail::command(&mut wire, "MOVE 1 INBOX");
-    wait_for("another lesson", || (filter.learned() == (0, 1)).then_some(()));
+    wait_for("spamd to learn the message as ham", || (filter.learned() == (0, 1)).then_some(()));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn clamav_finds_malware() {
     assert!(send(&server, &"long\r\n".repeat(1 << 20)).starts_with("250"));
     wait_for_header(&server, "INBOX", 2, "clamd-not-scanned=0.0");
     drop(filter);
-    assert!(send(&server, "Hello.").starts_with("451"), "a virus scanner that is off defers mail");
+    assert!(send(&server, "Hello.").starts_with("451"), "mail must be deferred while clamd is down");
 }
 
 /// Sends a message with this subject to these accounts at port 25. Returns the last reply.

@@ -123,7 +123,7 @@ fn dovecot_mail_moves_by_maildir_and_imap() {
     let count = mail.messages();
     assert_counts(&import_maildir(&server, &dovecot, "file"), count, 0);
     mail.assert_moved_to(&server, "file");
-    // The server closes each connection after a while.
+    // The proxy closes each connection after a limited number of octets.
     let proxy = LimitedProxy::start(dovecot.port, 50_000 + count * 500, AtLimit::Close);
     assert_counts(&import_by_imap(&server, &dovecot, "imap", proxy.port), count, 0);
     mail.assert_moved_to(&server, "imap");
@@ -173,7 +173,7 @@ fn killed_maildir_import_continues_without_duplicates() {
     // place of this file stalls the import the second time.
     let keywords = dovecot.maildir("old").join("dovecot-keywords");
     let text = std::fs::read(&keywords).expect("INBOX has keywords");
-    std::fs::remove_file(&keywords).expect("our own file");
+    std::fs::remove_file(&keywords).expect("removed");
     run(Command::new("mkfifo").arg(&keywords)).succeeded();
     let mut import = server.command(&["import", "maildir", &address("ann")]);
     import.arg(dovecot.maildir("old")).stdout(Stdio::null()).stderr(Stdio::null());
@@ -269,7 +269,7 @@ fn hmailserver_backup_moves_in_after_killed_import() {
     let name = xml.rsplit("Filename=\"").next().and_then(|rest| rest.split('"').next()).expect("a message");
     let last = folder.path().join("DataBackup/OLD.test/Ann").join(&name[1..3]).join(name);
     let kept = folder.path().join("kept");
-    std::fs::rename(&last, &kept).expect("its file");
+    std::fs::rename(&last, &kept).expect("renamed");
     run(Command::new("mkfifo").arg(&last)).succeeded();
     let mut killed =
         import("--json").stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs");
@@ -281,7 +281,7 @@ fn hmailserver_backup_moves_in_after_killed_import() {
     std::fs::remove_file(&last).expect("the pipe");
     let incomplete = json(run(&mut import("--json")).failed());
     assert_eq!(incomplete["accounts"][0]["failed"][0]["reason"], "the data folder has no such file");
-    std::fs::rename(&kept, &last).expect("its file");
+    std::fs::rename(&kept, &last).expect("renamed");
     let rest = json(run(&mut import("--json")).succeeded());
     assert_eq!(
         (&rest["accounts"][0]["copied"], &rest["changes"]),
@@ -414,7 +414,7 @@ fn exported_maildir_moves_back_in() {
     mail.assert_moved_to(&server, "bob");
     // Dovecot can read the exported Maildir too.
     let target = dovecot.maildir("back");
-    std::fs::create_dir_all(target.parent().expect("a home")).expect("our own folder");
+    std::fs::create_dir_all(target.parent().expect("a home")).expect("a writable folder");
     let copy = run(Command::new("cp").arg("-a").arg(&path).arg(&target));
     copy.succeeded();
     run(Command::new("chown").args(["-R", "5000:5000"]).arg(target.parent().expect("a home"))).succeeded();

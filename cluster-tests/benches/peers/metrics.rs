@@ -7,7 +7,7 @@ pub(crate) enum Goal {
     TimesPeer(f64),
     /// The figure must be at most this many times the figure of the best other server.
     AtMostTimesPeer(f64),
-    /// The figure must be at least this many times another figure of Sterna, which the key names.
+    /// The figure must be at least this many times another of Sterna's figures, identified by its key.
     TimesOwn(&'static str, f64),
     /// The figure must be at most this value, in the figure's unit.
     AtMost(f64),

@@ -1,5 +1,5 @@
-//! A database and its connections. Commits are batched under one version, as by FoundationDB's commit
-//! proxies; watches are checked after each batch.
+//! A database and its connections. The commits of a batch share one version, as they do in FoundationDB's
+//! commit proxies. Watches are checked after each batch.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | `seed=N` | seed for random faults |
 //! | `life=MS` | for how many milliseconds versions can be read; default 5000 |
-//! | `conflict`, `old`, `unknown-applied`, `unknown-lost`, `busy` `=P` | percentage of such commits |
+//! | `conflict`, `old`, `unknown-applied`, `unknown-lost`, `busy` `=P` | percentage of commits affected |
 //! | `behind=P` | percentage of reads that fail because the storage server lags |
 //! | `commits=WORD,…` | outcomes of the next commits, in order, before any random ones |
 //! | `transactions=N` | how many transactions may exist at the same time; default: any number |

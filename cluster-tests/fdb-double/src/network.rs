@@ -92,7 +92,7 @@ pub(crate) fn run() -> Result<(), Code> {
             None => CHANGED.wait(&mut network),
             Some(at) if at > now => drop(CHANGED.wait_until(&mut network, at)),
             Some(_) => {
-                let due = network.tasks.pop().expect("peeked at");
+                let due = network.tasks.pop().expect("`peek` returned a task");
                 parking_lot::MutexGuard::unlocked(&mut network, || (due.task)());
             }
         }

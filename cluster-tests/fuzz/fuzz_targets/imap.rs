@@ -59,7 +59,7 @@ impl Reader {
             if !self.take_all() {
                 break;
             }
-            assert!(self.buffer.len() <= self.bound, "buffered input is limited");
+            assert!(self.buffer.len() <= self.bound, "buffered input exceeds the limit");
         }
         self.seen
     }
@@ -79,7 +79,7 @@ impl Reader {
                     continue;
                 }
                 Frame::Command { octets } => {
-                    assert_eq!(octets, length(&self.buffer), "the command has another length");
+                    assert_eq!(octets, length(&self.buffer), "the two parsers disagree on the length");
                     let tagged = parse::command(&self.buffer[..octets]);
                     let command = tagged.command.as_ref().map(sound);
                     self.seen.push(format!("{:?} {command:?} {}", tagged.tag, tagged.known));
@@ -207,7 +207,7 @@ fn name(octets: &[u8]) {
             let mut out = Vec::new();
             writer::mailbox(&mut out, &name, encoding);
             if !name.contains('\0') {
-                assert_eq!(Cursor::new(&out).astring().expect("own string").as_ref(), again.as_bytes());
+                assert_eq!(Cursor::new(&out).astring().expect("parses").as_ref(), again.as_bytes());
             }
         }
     }
@@ -237,7 +237,7 @@ fn words(octets: &[u8]) {
         write(&mut out, octets);
         let without_nul: Vec<u8> = octets.iter().copied().filter(|octet| *octet != 0).collect();
         let mut cursor = Cursor::new(&out);
-        assert_eq!(cursor.astring().expect("own string").as_ref(), without_nul);
+        assert_eq!(cursor.astring().expect("the written string parses").as_ref(), without_nul);
         assert!(cursor.is_at_end());
     }
     let mut out = Vec::new();
@@ -246,7 +246,7 @@ fn words(octets: &[u8]) {
     if let Ok(instant) = Cursor::new(octets).date_time() {
         let mut out = Vec::new();
         date::write_date_time(&mut out, instant);
-        let again = Cursor::new(&out).date_time().expect("own text");
+        let again = Cursor::new(&out).date_time().expect("the written date parses");
         // Years that do not fit four digits are clamped.
         assert!(again == instant || !(1..9_999).contains(&(1970 + instant.as_secs() / 31_556_952)));
     }

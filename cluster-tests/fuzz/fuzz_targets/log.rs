@@ -159,7 +159,7 @@ impl Story {
                 self.purged = (self.purged + u64::from(count)).min(self.entries.len() as u64);
                 let files: BTreeSet<u64> =
                     self.log().segments().iter().map(|segment| segment.first_index).collect();
-                self.log().purge(self.purged, &files).expect("the disk removes files");
+                self.log().purge(self.purged, &files).expect("purging succeeds");
                 assert!(self.log().first_index() <= self.purged + 1, "required entries were purged");
             }
             Act::Reopen => self.reopen(None),
@@ -167,7 +167,7 @@ impl Story {
                 self.perhaps = self.new_entries(&on_their_way);
                 let on_their_way = self.perhaps.chunks(2).map(<[Entry]>::to_vec);
                 for entries in on_their_way.filter(|entries| !entries.is_empty()) {
-                    self.log().append(entries, |_| {}).expect("the queue is short");
+                    self.log().append(entries, |_| {}).expect("the queue is not full");
                 }
                 let disk = power.map_or_else(|| self.disk.kill_process(), |seed| self.disk.lose_power(seed));
                 self.reopen(Some(disk));
@@ -207,13 +207,13 @@ impl Story {
         self.disk = disk.unwrap_or_else(|| self.disk.clone());
         self.open();
         let more = self.log().last_index().saturating_sub(self.entries.len() as u64) as usize;
-        assert!(more <= self.perhaps.len(), "entries that were never appended");
+        assert!(more <= self.perhaps.len(), "recovered entries that were never appended");
         let perhaps = std::mem::take(&mut self.perhaps);
         self.entries.extend(perhaps.into_iter().take(more));
         self.check();
     }
 
-    /// Checks that the log contains exactly what it must.
+    /// Checks that the log contains exactly the expected entries.
     fn check(&self) {
         let log = self.log();
         assert_eq!(log.last_index(), self.entries.len() as u64);
@@ -264,14 +264,14 @@ impl Story {
             Ok(log) => log,
         };
         let last = log.last_index();
-        assert!(last <= self.entries.len() as u64, "entries that were never appended");
+        assert!(last <= self.entries.len() as u64, "recovered entries that were never appended");
         self.check_entries(&log, log.first_index(), last);
         let whole = ends.iter().take_while(|end| **end <= first_hit).count() as u64;
         assert!(last + 1 >= first + whole, "entries before the damage are gone: {last}, {first} + {whole}");
         if let [Damage::Flip { .. }] = damage
             && !may_be_torn
         {
-            assert_eq!(last, self.entries.len() as u64, "a synced entry is gone silently");
+            assert_eq!(last, self.entries.len() as u64, "a synced entry was lost without an error");
         }
     }
 }
@@ -381,7 +381,7 @@ fn file(first_index: u64, is_last: bool, pieces: Vec<Piece>) {
         Err(error) => return assert!(matches!(error, Error::Corrupt(_)), "{error}"),
         Ok(recovered) => recovered,
     };
-    assert!(recovered.offsets.len() as u64 >= next - first_index, "sound records are gone");
+    assert!(recovered.offsets.len() as u64 >= next - first_index, "valid records were lost");
     let mut end = SEGMENT_HEADER_OCTETS;
     let mut last_term = 0;
     for (index, offset) in (first_index..).zip(&recovered.offsets) {

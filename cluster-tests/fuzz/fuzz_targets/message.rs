@@ -1,5 +1,5 @@
-//! Messages: structure, sections, summary, decoding, search, reports, and the changes that a submission
-//! server and milters make. The results do not depend on how a body is split when it is read.
+//! Fuzzes messages: structure, sections, summary, decoding, search, reports, and the changes that a
+//! submission server and milters make. The results must not depend on how a body is split when it is read.
 //!
 //! Input: two octets of settings (how to split the body, and the position of the search text), then the
 //! message.
@@ -136,9 +136,9 @@ fn decoded(part: &Part<'_>, message: &[u8], seed: u8) {
         decoder.finish(&mut out);
         out
     };
-    let plain = Decoder::new(&part.encoding).expect("known");
+    let plain = Decoder::new(&part.encoding).expect("a known encoding");
     assert_eq!(in_pieces(plain, Cut::Pieces(seed)), whole);
-    let lines = Decoder::for_part(part).expect("known");
+    let lines = Decoder::for_part(part).expect("a known encoding");
     let fixed = in_pieces(lines.clone(), Cut::Whole);
     assert_eq!(in_pieces(lines, Cut::Octets), fixed);
     if part.kind == Kind::Text && !charset::is_wide(part.parameter("charset").unwrap_or_default()) {

@@ -77,7 +77,7 @@ impl Dialogue {
                     break 'all;
                 }
             }
-            assert!(self.input.len() <= limits::POP3_LINE_OCTETS, "buffered input is limited");
+            assert!(self.input.len() <= limits::POP3_LINE_OCTETS, "buffered input exceeds the limit");
         }
         (self.all, open)
     }
@@ -94,7 +94,7 @@ impl Dialogue {
         let said = self.said();
         let mut lines = replies::lines(&said);
         let first = lines.next().expect("each line gets a reply");
-        assert!(first.len() <= 510, "RFC 1939 §3");
+        assert!(first.len() <= 510, "the reply line is longer than RFC 1939 §3 allows");
         assert!(!first.iter().any(u8::is_ascii_control));
         self.errors += usize::from(first.starts_with(b"-ERR"));
         let positive = first.starts_with(b"+OK");
@@ -127,7 +127,7 @@ impl Dialogue {
         self.logins += 1;
         assert!(
             u32::from(self.logins) <= limits::POP3_FAILED_LOGINS,
-            "a client that guesses is disconnected"
+            "the client was not disconnected after too many failed logins"
         );
         let refusals =
             [LoginRefusal::Invalid, LoginRefusal::Throttled, LoginRefusal::InUse, LoginRefusal::Unavailable];

@@ -30,14 +30,14 @@ fuzz_target!(|input: &[u8]| {
 
 fn envelope(octets: &Bytes) -> Result<()> {
     let envelope = Envelope::decode(octets)?;
-    assert_eq!(Envelope::decode(&envelope.encode()).expect("own form"), envelope);
+    assert_eq!(Envelope::decode(&envelope.encode()).expect("an encoded envelope decodes"), envelope);
     Ok(())
 }
 
 fn summary(octets: &Bytes) -> Result<()> {
     let summary = Summary::decode(octets)?;
     if let Some(again) = summary.encode() {
-        assert_eq!(Summary::decode(&again).expect("own form"), summary);
+        assert_eq!(Summary::decode(&again).expect("an encoded summary decodes"), summary);
     }
     Ok(())
 }

@@ -112,7 +112,7 @@ impl Node {
         let mut new = NewAccount::at(format!("user{number}@example.org").parse().expect("an address"));
         new.password_hash = Some(self.password.clone());
         let mailboxes = |id, domain| self.context.store.init_account(id, domain);
-        let account = self.context.directory.create_account(new, mailboxes).await.expect("new");
+        let account = self.context.directory.create_account(new, mailboxes).await.expect("created");
         let inbox = self.context.store.mailbox(account.id, &MailboxName::inbox()).await.expect("INBOX");
         let mut messages = Vec::new();
         for (message, flags) in
@@ -129,7 +129,7 @@ impl Node {
             });
         }
         let filed = self.context.store.append(account.id, inbox.id, messages, Quota::default()).await;
-        filed.expect("filed");
+        filed.expect("the messages are appended");
         account
     }
 
@@ -157,7 +157,7 @@ impl Node {
         let address = self.listener.local_addr().expect("bound");
         let (client, accepted) = tokio::join!(TcpStream::connect(address), self.listener.accept());
         let (client, (socket, peer)) = (client.expect("connected"), accepted.expect("connected"));
-        socket.set_nodelay(true).and_then(|()| client.set_nodelay(true)).expect("a socket of TCP");
+        socket.set_nodelay(true).and_then(|()| client.set_nodelay(true)).expect("a TCP socket");
         let connection = Connection::new(socket, peer, None).expect("connected");
         let (mut reader, mut writer) = client.into_split();
         let mut said = Vec::new();

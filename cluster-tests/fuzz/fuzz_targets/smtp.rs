@@ -104,7 +104,7 @@ impl Dialogue {
             self.input.extend_from_slice(piece);
             self.received += piece.len();
             let goes_on = self.take_all(wire, octets);
-            assert!(self.input.len() <= limits::LOGIN_LINE_OCTETS, "buffered input is limited");
+            assert!(self.input.len() <= limits::LOGIN_LINE_OCTETS, "buffered input exceeds the limit");
             assert!(self.session.granted_octets() <= message_octets(self.policy) + (32 << 10));
             if !goes_on {
                 self.events.push(Event::Closed);
@@ -135,7 +135,7 @@ impl Dialogue {
                 // If a message text is far beyond the size limit, the server closes the connection before the
                 // text ends.
                 if let (Some(text), false) = (text, matches!(step, Step::Close)) {
-                    assert_eq!(end_of_text(text), Some(text.len()), "the message has another length");
+                    assert_eq!(end_of_text(text), Some(text.len()), "the message ended at a wrong offset");
                 }
             }
             match step {
@@ -179,7 +179,7 @@ impl Dialogue {
     /// of later requests depends on how the input is split.
     fn memory(&mut self, octets: usize) {
         let limit = message_octets(self.policy);
-        assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "{octets} octets asked for");
+        assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "requested too much: {octets} octets");
         let first = self.session.granted_octets() == 0;
         let granted = !first || self.verdict(400).is_ok();
         self.session.memory_granted(granted.then_some(octets));
@@ -190,7 +190,7 @@ impl Dialogue {
         self.said(&said);
     }
 
-    /// Decides as the policy. Accepts most requests, and rejects some if the fuzzer's settings ask for that.
+    /// Simulates the policy: accepts most requests, and rejects some if the fuzzer's settings ask for that.
     fn verdict(&mut self, code: u16) -> Result<(), Reply> {
         self.asked = self.asked.wrapping_add(1);
         let refused = self.policy & 0x80 != 0 && self.asked.wrapping_mul(self.policy | 1) & 0x30 == 0;

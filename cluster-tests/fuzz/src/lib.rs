@@ -1,5 +1,5 @@
-//! Shared by the fuzz targets: cuts input into pieces, limits the memory of a piece of work, and checks the
-//! output of each protocol.
+//! Helpers for the fuzz targets: they split input into pieces, limit the memory that a closure uses, and
+//! check the output of each protocol.
 
 pub mod memory;
 pub mod replies;

@@ -55,6 +55,6 @@ pub fn bounded<T>(octets: usize, work: impl FnOnce() -> T) -> T {
     PEAK.store(before, Ordering::Relaxed);
     let done = work();
     let taken = PEAK.load(Ordering::Relaxed).saturating_sub(before);
-    assert!(taken <= octets, "took {taken} octets of memory, {octets} at most were expected");
+    assert!(taken <= octets, "used {taken} octets of memory, but the limit is {octets}");
     done
 }

@@ -12,7 +12,7 @@ pub fn smtp(output: &[u8]) -> Vec<u16> {
         assert!(line.len() >= 4 && line[..3].iter().all(u8::is_ascii_digit), "{}", line.escape_ascii());
         assert!((b'2'..=b'5').contains(&line[0]), "{}", line.escape_ascii());
         let code = line[..3].iter().fold(0, |code, digit| code * 10 + u16::from(digit - b'0'));
-        assert!(open.is_none_or(|open| open == code), "one reply with two codes");
+        assert!(open.is_none_or(|open| open == code), "the lines of a reply have different codes");
         match line[3] {
             b' ' => {
                 codes.push(code);
@@ -22,13 +22,13 @@ pub fn smtp(output: &[u8]) -> Vec<u16> {
             _ => panic!("{}", line.escape_ascii()),
         }
     }
-    assert!(open.is_none(), "a reply without its last line");
+    assert!(open.is_none(), "the last line of a reply is missing");
     codes
 }
 
 /// Returns the lines of an output, which must end with a line end.
 pub fn lines(output: &[u8]) -> impl Iterator<Item = &[u8]> {
-    assert!(output.is_empty() || output.ends_with(b"\r\n"), "an output that ends within a line");
+    assert!(output.is_empty() || output.ends_with(b"\r\n"), "the output ends within a line");
     output.strip_suffix(b"\r\n").into_iter().flat_map(|all| {
         // Split at CRLF only. A bare CR or LF then stays inside its line, where `smtp` and the other checks
         // report it as an error.
@@ -49,7 +49,7 @@ pub fn lines(output: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// Parses one parenthesized or plain item of an IMAP response (RFC 9051 §9): atoms and numbers, quoted
 /// strings, literals, lists. Returns the text that follows the item. Panics if the item is malformed.
 pub fn imap_item(text: &[u8], depth: usize) -> &[u8] {
-    assert!(depth < 200, "nested deeper than any message is read");
+    assert!(depth < 200, "lists are nested deeper than any parsed message can be");
     match text.first() {
         Some(b'(') => {
             let mut rest = &text[1..];
@@ -82,7 +82,7 @@ pub fn imap_item(text: &[u8], depth: usize) -> &[u8] {
                         assert!(!matches!(octet, b'\r' | b'\n' | 0), "{}", shown(text));
                         at += 1;
                     }
-                    None => panic!("a quoted string without end"),
+                    None => panic!("unterminated quoted string"),
                 }
             }
         }
@@ -95,11 +95,11 @@ pub fn imap_item(text: &[u8], depth: usize) -> &[u8] {
 
 /// Parses a literal: `{n}`, CRLF and n octets. NUL is allowed only in a literal8.
 fn imap_literal(text: &[u8], binary: bool) -> &[u8] {
-    let end = text.iter().position(|octet| *octet == b'}').expect("a literal's length ends");
+    let end = text.iter().position(|octet| *octet == b'}').expect("a literal's length is terminated");
     let digits = text[..end].strip_prefix(b"{").and_then(|digits| std::str::from_utf8(digits).ok());
     let length: usize =
         digits.and_then(|digits| digits.parse().ok()).expect("a literal's length is a number");
-    let octets = text[end + 1..].strip_prefix(b"\r\n").expect("CRLF behind a literal's length");
+    let octets = text[end + 1..].strip_prefix(b"\r\n").expect("CRLF follows a literal's length");
     assert!(binary || !octets[..length].contains(&0), "NUL in a literal");
     &octets[length..]
 }
@@ -114,7 +114,7 @@ fn imap_atom(text: &[u8]) -> &[u8] {
 
 /// Parses the list of a FETCH response: names with values (RFC 9051 §9, msg-att).
 fn fetch_items(text: &[u8]) {
-    let mut rest = text.strip_prefix(b"(").unwrap_or_else(|| panic!("no list: {}", shown(text)));
+    let mut rest = text.strip_prefix(b"(").unwrap_or_else(|| panic!("not a list: {}", shown(text)));
     loop {
         let value = fetch_name(rest).strip_prefix(b" ");
         rest = imap_item(value.unwrap_or_else(|| panic!("no value: {}", shown(rest))), 1);
@@ -139,7 +139,7 @@ fn fetch_name(text: &[u8]) -> &[u8] {
             Some(b']') => return imap_atom(&rest[1..]),
             Some(b'"' | b'{') => imap_item(rest, 0),
             Some(octet) if !octet.is_ascii_control() => &rest[1..],
-            _ => panic!("a section without end: {}", shown(text)),
+            _ => panic!("unterminated section: {}", shown(text)),
         }
     }
 }
@@ -258,7 +258,7 @@ fn threads(mut text: &[u8]) {
 
 /// Returns how many numbers a sequence set contains.
 fn set_length(text: &[u8]) -> u64 {
-    let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("no number: {text}"));
+    let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("not a number: {text}"));
     let ranges = std::str::from_utf8(text).expect("ASCII").split(',');
     ranges
         .map(|range| match range.split_once(':') {

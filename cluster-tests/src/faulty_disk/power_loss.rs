@@ -2,9 +2,9 @@
 //! lost.
 //!
 //! - Contents of files: as `sterna_storage::simulation::file` describes.
-//! - Names that were created, removed or renamed since their folder's last sync may be lost: half of the time
-//!   in any combination, as POSIX allows; otherwise the first changes remain and all later ones are lost, as
-//!   on ext4 and XFS.
+//! - Changes of names (create, remove, rename) since the folder's last sync may be lost. In half of the power
+//!   losses, any combination of them is lost, as POSIX allows. In the other half, the first changes remain
+//!   and all later ones are lost, as on ext4 and XFS.
 //! - A rename is atomic.
 
 use std::collections::BTreeSet;

@@ -108,7 +108,7 @@ impl S3Faults {
         self.state.lock().is_away
     }
 
-    /// From now on create-only writes overwrite objects, as on Garage.
+    /// Makes create-only writes overwrite existing objects from now on, as they do on Garage.
     pub fn ignore_conditions(&self) {
         self.state.lock().ignores_conditions = true;
     }

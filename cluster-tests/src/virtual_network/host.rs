@@ -59,7 +59,7 @@ impl Host {
     pub fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         let inside = || {
             let kind = Some(LinkNameSpaceType::Network);
-            move_into_link_name_space(self.namespace.as_fd(), kind).expect("root may enter it");
+            move_into_link_name_space(self.namespace.as_fd(), kind).expect("setns succeeds as root");
             work()
         };
         thread::scope(|scope| scope.spawn(inside).join().unwrap_or_else(|panic| resume_unwind(panic)))

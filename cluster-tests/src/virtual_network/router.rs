@@ -57,7 +57,8 @@ struct Packet {
 }
 
 impl Router {
-    /// Creates hosts with these addresses, and connects them. Fails where namespaces or devices cannot be created.
+    /// Creates hosts with these addresses, and connects them. Fails if namespaces or devices cannot be
+    /// created.
     pub fn start(addresses: &[Ipv4Addr]) -> io::Result<Self> {
         let created =
             addresses.iter().map(|address| Host::create(*address)).collect::<io::Result<Vec<_>>>()?;
@@ -77,7 +78,7 @@ impl Router {
         Ok(Self { hosts, links, runtime: Some(runtime) })
     }
 
-    /// Returns the hosts, in the order of their addresses.
+    /// Returns the hosts, in the order in which their addresses were passed to [`Self::start`].
     pub fn hosts(&self) -> &[Host] {
         &self.hosts
     }

@@ -36,7 +36,7 @@ fn slow_logins_and_half_open_handshakes_time_out() {
     half_open.join(port(Service::Imap), (100, sources.clone()), true, &[b"a STARTTLS\r\n", HALF_A_HELLO]);
     half_open.join(port(Service::Pop3), (100, sources), true, &[b"STLS\r\n", HALF_A_HELLO]);
     assert_eq!((slow.len(), half_open.len()), (5_000, 1_000));
-    fixture.print(&format!("resident with all of them: {} MiB", fixture.process.resident_octets() >> 20));
+    fixture.print(&format!("resident with all connections: {} MiB", fixture.process.resident_octets() >> 20));
     // The server closes the slow clients after 15 seconds, and the unfinished handshakes after
     // `TLS_HANDSHAKE`.
     slow.wait_until_closed(b"N", Duration::from_secs(90));
@@ -80,7 +80,7 @@ fn thousands_of_idle_clients_receive_updates() {
     let without = fixture.process.resident_octets();
     crowd.join(fixture.server.port(Service::Imap), (2_000, 0..40), true, words);
     let each = fixture.process.resident_octets().saturating_sub(without) / 2_000;
-    fixture.print(&format!("{each} octets resident for each"));
+    fixture.print(&format!("{each} octets resident per connection"));
     mail::deliver(&fixture.server, "ann", "to all of them");
     crowd.wait_for_line("* 1 EXISTS");
     mail::deliver(&fixture.server, "ann", "and again");

@@ -12,7 +12,7 @@ fn connection_flood_leaves_descriptors_for_stores() {
     let options = Options { open_files: Some((200, 600)), ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
     let process = Process(server.pid());
-    assert!(server.log().contains("the limit of open files allows fewer connections"), "the log warns");
+    assert!(server.log().contains("the limit of open files allows fewer connections"), "no warning");
     // Half of the 600 descriptors are available for connections. Two connections are opened before the flood.
     let mut early = mail::greet(&server);
     let mut reader = mail::log_in(&server, "ann");
@@ -35,9 +35,9 @@ fn connection_flood_leaves_descriptors_for_stores() {
     }
     let status = mail::command(&mut reader, "STATUS INBOX (MESSAGES)");
     assert!(status[0].ends_with("(MESSAGES 20)"), "{status:?}");
-    assert!(server.is_ready(), "the health check has connections of its own");
+    assert!(server.is_ready(), "the health check must answer despite the connection limit");
     drop(crowd);
-    wait_for("room again", || {
+    wait_for("the server to accept connections again", || {
         let mut wire = sterna_cluster_tests::line_client::LineClient::connect(server.port(Service::Mx));
         wire.line().is_some_and(|greeting| greeting.starts_with("220")).then_some(())
     });

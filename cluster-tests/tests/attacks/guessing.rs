@@ -112,14 +112,14 @@ fn password_guessing_does_not_block_other_logins() {
             }
             #[expect(
                 clippy::disallowed_methods,
-                reason = "paces the logins, which would occupy a processor"
+                reason = "without a pause the logins would occupy a whole processor"
             )]
             std::thread::sleep(Duration::from_millis(50));
             let number = elsewhere.len();
             elsewhere.push(log_in(&fixture, ACCOUNTS[number % ACCOUNTS.len()], ACCOUNTS.len() + number));
         }
-        fixture.print(&format!("meanwhile from known addresses {}", summary(&mut at_home)));
-        fixture.print(&format!("meanwhile from new addresses {}", summary(&mut elsewhere)));
+        fixture.print(&format!("from known addresses during the attack: {}", summary(&mut at_home)));
+        fixture.print(&format!("from new addresses during the attack: {}", summary(&mut elsewhere)));
     });
     let took = begin.elapsed();
     let rate = (TRIES_OF_A_THREAD * THREADS) as f64 / took.as_secs_f64();

@@ -39,12 +39,12 @@ fn unread_fetch_is_closed_within_memory_limit() {
     let with = fixture.process.resident_octets();
     // None of these clients reads any further. The server closes their connections after the configured write
     // timeout.
-    wait_for("the end of those that do not read", || {
+    wait_for("the server to disconnect clients that do not read", || {
         (fixture.process.descriptors() <= descriptors + 16).then_some(())
     });
     let after = fixture.process.resident_octets();
     fixture.print(&format!(
-        "resident: {} MiB before, {} with, {} after",
+        "resident: {} MiB before the attack, {} during it, {} after it",
         before >> 20,
         with >> 20,
         after >> 20
@@ -57,7 +57,7 @@ fn unread_fetch_is_closed_within_memory_limit() {
     let whole = mail::messages(&fixture.server, "ann");
     assert!(
         whole[0].ends_with(&message[message.len() - 1_000_000..]),
-        "a client that reads gets the whole message"
+        "a client that reads must get the whole message"
     );
     fixture.finish();
 }
@@ -83,7 +83,7 @@ fn unread_pipelined_replies_close_connection() {
     let commands = ["c FETCH 1 BODY.PEEK[]\r\n", "EHLO client.example\r\n", "CAPA\r\n"];
     // Each client sends commands for as long as the server accepts them. The server soon stops accepting
     // them.
-    wait_for("the end of those that do not read", || {
+    wait_for("the server to disconnect clients that do not read", || {
         for (crowd, command) in crowds.iter().zip(commands) {
             crowd.say(command.repeat(100).as_bytes());
         }
@@ -111,6 +111,6 @@ fn pipelined_noops_are_all_answered() {
             assert!(told.contains(&"* 1 EXISTS".to_owned()), "{told:?}");
         }
     }
-    fixture.print(&format!("100,000 in {:?}", begin.elapsed()));
+    fixture.print(&format!("100,000 NOOPs in {:?}", begin.elapsed()));
     fixture.finish();
 }

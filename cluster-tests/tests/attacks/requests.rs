@@ -8,8 +8,8 @@ use sterna_cluster_tests::server::address;
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Returns messages that are as expensive to process as their format allows. Each comes with a word that a
-/// search finds in it.
+/// Returns messages that are as expensive to process as their format allows. Each is a pair of a subject and
+/// the text that follows the Subject field.
 fn bombs() -> Vec<(&'static str, String)> {
     let mut deep = String::from("MIME-Version: 1.0\r\n");
     for depth in 0..20_000 {
@@ -46,7 +46,7 @@ fn expensive_messages_are_accepted_and_searchable() {
         wire.ask("DATA", "354");
         wire.send(format!("Subject: {subject}\r\n{rest}").as_bytes());
         wire.ask(".", "250");
-        fixture.print(&format!("{subject}, {} octets, taken in {:?}", rest.len(), begin.elapsed()));
+        fixture.print(&format!("{subject}, {} octets, accepted in {:?}", rest.len(), begin.elapsed()));
     }
     let mut wire = mail::log_in(&fixture.server, "ann");
     mail::command(&mut wire, "SELECT INBOX");
@@ -137,7 +137,7 @@ fn fetch_of_many_field_names_does_not_block_others() {
     fixture.finish();
 }
 
-/// Creates mailboxes, each with 31 superiors, until the limit is reached.
+/// Creates mailboxes, each with 31 ancestors, until the limit is reached.
 fn make_mailboxes(wire: &mut LineClient) {
     const NAMES: usize = 200;
     for number in 0..NAMES {

@@ -45,14 +45,14 @@ impl AttackFixture {
     /// Checks that the probe client was served in time and that the server stayed within its memory limit.
     #[track_caller]
     pub(super) fn finish(mut self) {
-        let served = self.neighbour.take().expect("ended once").stop();
+        let served = self.neighbour.take().expect("the probe client is running").stop();
         let (now, peak) = (self.process.resident_octets() >> 20, self.process.peak_octets() >> 20);
         self.print(&format!(
-            "{:?} in all, {} rounds served, longest wait {:?}, resident {now} MiB, at most {peak} MiB",
+            "{:?} in total, {} rounds served, longest wait {:?}, resident {now} MiB, peak {peak} MiB",
             self.begin.elapsed(),
             served.rounds,
             served.longest
         ));
-        assert!(peak << 20 <= RESIDENT_OCTETS, "{peak} MiB were resident");
+        assert!(peak << 20 <= RESIDENT_OCTETS, "peak resident memory of {peak} MiB exceeds the limit");
     }
 }

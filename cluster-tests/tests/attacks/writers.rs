@@ -9,8 +9,8 @@ use sterna_cluster_tests::server::{Options, Service};
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Sends chunk after chunk until the server closes the connection. Returns how many octets the server
-/// accepted.
+/// Sends `chunk` repeatedly until `most` octets are sent or the server closes the connection. Returns how
+/// many octets the server accepted.
 fn pour(wire: &mut LineClient, chunk: &[u8], most: usize) -> usize {
     let mut sent = 0;
     let mut pour = || -> io::Result<()> {
@@ -39,7 +39,7 @@ fn endless_message_is_rejected() {
         wire.ask("DATA", "354");
         let sent = pour(&mut wire, chunk.as_bytes(), 64 << 20);
         // The server reads up to four times the maximum message size, and the socket buffers hold some more.
-        assert!(sent < 32 << 20, "{sent} octets were taken");
+        assert!(sent < 32 << 20, "the server accepted {sent} octets");
         let said = wire.until_closed();
         assert!(said.is_empty() || said == "552 5.3.4 Message too large\r\n", "{said}");
     }
@@ -67,7 +67,7 @@ fn slow_messages_leave_memory_for_others() {
         crowd.say(b"x");
         std::thread::park_timeout(std::time::Duration::from_millis(250));
     }
-    fixture.print(&format!("resident with all of them: {} MiB", fixture.process.resident_octets() >> 20));
+    fixture.print(&format!("resident with all connections: {} MiB", fixture.process.resident_octets() >> 20));
     fixture.finish();
     drop(crowd);
 }

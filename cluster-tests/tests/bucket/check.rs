@@ -36,7 +36,7 @@ async fn bucket_check_names_cause_of_failure() {
     assert!(denied.starts_with("S3 bucket \"mail\" cannot be read with these credentials"), "{denied}");
     assert!(!denied.contains("hush-hush"), "{denied}");
     let first = open(&Database::new(MemoryEngine::new()), &right, settings()).await;
-    first.check_bucket().await.expect("fit");
+    first.check_bucket().await.expect("the check passes");
     let foreign = refusal(&right).await;
     assert!(foreign.contains("belongs to another cluster"), "{foreign}");
     let beside = BucketConfig { prefix: "of/another".into(), ..right };
@@ -65,7 +65,7 @@ async fn bucket_check_reports_conditional_write_support() {
     let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
     let config = bucket_config(&server, folder.path());
     let bodies = open(&Database::new(MemoryEngine::new()), &config, settings()).await;
-    let report = async || bodies.check_bucket().await.expect("fit").expect("a bucket");
+    let report = async || bodies.check_bucket().await.expect("the check passes").expect("a bucket");
     assert_eq!(report().await.conditional_put, ConditionalPut::Honoured);
     server.plan().ignore_conditions();
     assert_eq!(report().await.conditional_put, ConditionalPut::Ignored);
@@ -73,7 +73,7 @@ async fn bucket_check_reports_conditional_write_support() {
     let files = |folder: std::io::Result<std::fs::DirEntry>| {
         std::fs::read_dir(folder.expect("a folder").path()).map_or(0, Iterator::count)
     };
-    assert_eq!(left.map_or(0, |left| left.map(files).sum()), 0, "the check deletes its test objects");
+    assert_eq!(left.map_or(0, |left| left.map(files).sum()), 0, "the check left test objects behind");
 }
 
 #[tokio::test]
@@ -85,14 +85,14 @@ async fn bucket_check_succeeds_once_bucket_answers() {
         server.plan().next(kind, Fault::SlowDown);
         server.plan().next(kind, Fault::Reset);
     }
-    patient.check_bucket().await.expect("fit");
+    patient.check_bucket().await.expect("the check passes");
     assert_eq!(server.plan().left(), 0);
     server.plan().set_away(true);
     let beside = BucketConfig { prefix: "b".into(), ..config };
     let bodies = open(&Database::new(MemoryEngine::new()), &beside, impatient()).await;
     assert!(matches!(bodies.check_bucket().await, Err(Error::Unavailable(_))));
     server.plan().clear();
-    bodies.check_bucket().await.expect("fit");
+    bodies.check_bucket().await.expect("the check passes");
 }
 
 #[tokio::test]

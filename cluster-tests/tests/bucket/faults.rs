@@ -21,7 +21,7 @@ async fn bucket_requests_survive_every_fault() {
     let plan = fixture.server.plan();
     for (seed, fault) in (0..).zip(Fault::ALL) {
         let (short, long) = (noise(seed, 30_000), noise(seed + 100, LONG));
-        let met = |kind: RequestKind| assert_eq!(plan.left(), 0, "{kind:?} meets {fault:?}");
+        let met = |kind: RequestKind| assert_eq!(plan.left(), 0, "no {kind:?} request got {fault:?}");
 
         plan.next(RequestKind::Put, fault);
         let short_id = fixture.put(&short, owner(1)).await;
@@ -31,12 +31,12 @@ async fn bucket_requests_survive_every_fault() {
         plan.next(RequestKind::Multipart, fault);
         plan.next(RequestKind::Part, fault);
         let mut writer = fixture.bodies.writer(DOMAIN);
-        writer.write(&long[..LONG / 2]).await.expect("taken in");
+        writer.write(&long[..LONG / 2]).await.expect("written");
         met(RequestKind::Part);
         // This fault hits the request that completes the upload.
         plan.next(RequestKind::Multipart, fault);
-        writer.write(&long[LONG / 2..]).await.expect("taken in");
-        let staged = writer.finish().await.expect("taken in");
+        writer.write(&long[LONG / 2..]).await.expect("written");
+        let staged = writer.finish().await.expect("written");
         met(RequestKind::Multipart);
         commit(&fixture.database, &staged, owner(2)).await;
 
@@ -124,7 +124,7 @@ async fn false_not_found_replies_delete_no_bodies() {
     fixture.drop_reference(gone, owner(1)).await;
     fixture.bodies.run_gc().await.expect("collects");
     fixture.server.plan().clear();
-    assert_eq!(fixture.objects(), 1, "the unreferenced object still exists");
+    assert_eq!(fixture.objects(), 1, "the unreferenced object must still exist");
     fixture.settle().await;
     assert_eq!(
         (fixture.objects(), fixture.problems().await),
@@ -138,7 +138,7 @@ async fn false_not_found_replies_delete_no_bodies() {
 async fn abandoned_upload_is_aborted_by_other_process() {
     let fixture = BucketFixture::new(settings()).await;
     let mut writer = fixture.bodies.writer(DOMAIN);
-    writer.write(&noise(1, LONG)).await.expect("taken in");
+    writer.write(&noise(1, LONG)).await.expect("written");
     // Simulates a killed process: none of the writer's code runs any more.
     std::mem::forget(writer);
     assert_eq!(fixture.server.open_uploads(), 1);
@@ -155,7 +155,7 @@ async fn abandoned_upload_is_aborted_by_other_process() {
 async fn upload_is_aborted_once_credentials_allow_it() {
     let fixture = BucketFixture::new(settings()).await;
     let mut writer = fixture.bodies.writer(DOMAIN);
-    writer.write(&noise(1, LONG)).await.expect("taken in");
+    writer.write(&noise(1, LONG)).await.expect("written");
     std::mem::forget(writer);
     fixture.server.plan().chance(0, 1.0, &[Fault::Refused(403, "AccessDenied")]);
     for _ in 0..3 {
@@ -186,7 +186,7 @@ async fn request_metrics_match_requests_received() {
     }
     assert_eq!(meter.traffic(RequestKind::Put).faults, 1);
     let (sent, received) = (meter.traffic(RequestKind::Part), meter.traffic(RequestKind::Get));
-    assert!(sent.sent_octets > LONG as u64 + (5 << 20), "a part was sent twice: {sent:?}");
+    assert!(sent.sent_octets > LONG as u64 + (5 << 20), "a retried part must count twice: {sent:?}");
     assert!(received.received_octets > LONG as u64, "{received:?}");
     assert!(meter.cost_microdollars() > 0);
 }

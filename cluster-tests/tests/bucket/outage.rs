@@ -41,7 +41,7 @@ fn cluster_packs_all_mail_after_bucket_outage() {
     trio.nodes[leader].kill();
     trio.nodes[leader].run();
     let waiting = staged(&trio.nodes[leader]);
-    assert!(waiting as usize >= messages - early, "{waiting} wait for the bucket");
+    assert!(waiting as usize >= messages - early, "only {waiting} bodies are staged");
     s3.plan().set_away(false);
     let begun = Instant::now();
     await_packed(&trio.nodes[leader]);

@@ -35,11 +35,11 @@ async fn real_s3_service_stores_and_returns_bodies() {
     };
     let database = Database::new(MemoryEngine::new());
     let bodies = open(&database, &config, settings()).await;
-    print_uncaptured(&format!("{:?}", bodies.check_bucket().await.expect("fit")));
+    print_uncaptured(&format!("{:?}", bodies.check_bucket().await.expect("the check passes")));
     let mut kept = Vec::new();
     for (uid, length) in [(1, 100), (2, 100_000), (3, 1_000_000), (4, 11 << 20)] {
         let octets = noise(uid, length);
-        let staged = bodies.write(DOMAIN, &octets).await.expect("taken in");
+        let staged = bodies.write(DOMAIN, &octets).await.expect("written");
         commit(&database, &staged, owner(uid as u32)).await;
         kept.push((uid as u32, staged.id, octets));
     }
@@ -48,7 +48,7 @@ async fn real_s3_service_stores_and_returns_bodies() {
     for (_, id, octets) in &kept {
         assert!(read(&reopened, *id).await.expect("reads") == *octets);
     }
-    let verify = async || bodies.verify(Default::default(), |_| ()).await.expect("walks");
+    let verify = async || bodies.verify(Default::default(), |_| ()).await.expect("verifies");
     assert_eq!(verify().await.problems, []);
     for (uid, id, _) in kept {
         let dropped = database.run(async |tx| {

@@ -38,12 +38,12 @@ fn mail_of_lost_machines_is_recovered_from_bucket() {
     let files = || maildir_files(&maildirs);
     let written = files();
     recover();
-    assert_eq!(files(), written, "an interrupted command can be repeated");
+    assert_eq!(files(), written, "repeating the command must give the same files");
 
     // Start a new installation, which stores its bodies elsewhere.
     let server = TestServer::start(&["ann"]);
     let accounts = recovered["accounts"].as_array().expect("a list");
-    let account = accounts.iter().find(|account| account["messages"] == MESSAGES).expect("ann's");
+    let account = accounts.iter().find(|account| account["messages"] == MESSAGES).expect("ann");
     let maildir = maildirs.join(account["maildir"].as_str().expect("a name"));
     server.cli(&["import", "maildir", &address("ann"), maildir.to_str().expect("a path")]);
     let mut wire = mail::log_in(&server, "ann");

@@ -78,7 +78,7 @@ pub(super) fn assert_messages(server: &TestServer, expected: impl Iterator<Item 
         let at = found.iter().position(|message| message.ends_with(&text));
         found.swap_remove(at.unwrap_or_else(|| panic!("message {number} is missing")));
     }
-    assert_eq!(found.len(), 0, "messages came twice");
+    assert_eq!(found.len(), 0, "INBOX has duplicate or unexpected messages");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn mail_survives_random_bucket_faults() {
     let expected = || (0..100).map(|number| (number, 20_000)).chain((100..104).map(|n| (n, 1_000_000)));
     let expected = || expected().chain([(104, 9_000_000)]);
     assert_messages(&server, expected());
-    assert!(s3.plan().failed() > 3, "{} requests failed", s3.plan().failed());
+    assert!(s3.plan().failed() > 3, "only {} requests failed", s3.plan().failed());
     s3.plan().clear();
     verify(&server);
 }
@@ -110,7 +110,7 @@ fn bucket_outage_accepts_mail_and_rejects_reads() {
     s3.plan().set_away(true);
     let start = Instant::now();
     deliver(&server, 20..320, 20_000);
-    print_uncaptured(&format!("300 messages of 20 kB while the bucket is away: {:?}", start.elapsed()));
+    print_uncaptured(&format!("300 messages of 20 kB during the bucket outage: {:?}", start.elapsed()));
     deliver(&server, 320..321, 1_500_000);
     let mut wire = mail::greet(&server);
     let refused = hand_in(&mut wire, &message(321, 2_500_000));
@@ -120,12 +120,12 @@ fn bucket_outage_accepts_mail_and_rejects_reads() {
     mail::command(&mut reader, "SELECT INBOX");
     assert_eq!(fetch(&mut reader, "1 BODY[]"), "t NO [UNAVAILABLE]");
     let unseen = mail::command(&mut reader, "SEARCH 1 UNSEEN").concat();
-    assert!(unseen.contains("* SEARCH 1"), "it must still be unseen: {unseen}");
+    assert!(unseen.contains("* SEARCH 1"), "the failed FETCH must not set \\Seen: {unseen}");
     let start = Instant::now();
     for _ in 0..20 {
         assert_eq!(fetch(&mut reader, "2 BODY[]"), "t NO [UNAVAILABLE]");
     }
-    print_uncaptured(&format!("20 reads of packed bodies while the bucket is away: {:?}", start.elapsed()));
+    print_uncaptured(&format!("20 reads of packed bodies during the bucket outage: {:?}", start.elapsed()));
     assert_eq!(fetch(&mut reader, "100 BODY[]"), "t OK", "a staged body needs no bucket");
     assert_eq!(fetch(&mut reader, "1 (FLAGS ENVELOPE)"), "t OK", "FLAGS and ENVELOPE need no body");
     assert_eq!(status(&server)["away"], true);
@@ -162,7 +162,7 @@ fn server_starts_while_bucket_is_unavailable() {
     assert_messages(&server, (0..30).map(|number| (number, 20_000)));
     s3.plan().set_away(false);
     wait_until_packed(&server);
-    assert!(fs::read_to_string(s3.folder(BUCKET).join("cluster")).is_ok(), "the bucket is marked");
+    assert!(fs::read_to_string(s3.folder(BUCKET).join("cluster")).is_ok(), "the cluster marker is missing");
     verify(&server);
 }
 

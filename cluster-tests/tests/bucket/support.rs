@@ -68,7 +68,7 @@ impl BucketFixture {
         let config = bucket_config(&server, folder.path());
         let database = Database::new(MemoryEngine::new());
         let bodies = open(&database, &config, settings).await;
-        bodies.check_bucket().await.expect("fit");
+        bodies.check_bucket().await.expect("the check passes");
         Self { server, bodies, database, config, _folder: folder }
     }
 
@@ -78,7 +78,7 @@ impl BucketFixture {
     }
 
     pub(crate) async fn put(&self, octets: &[u8], owner: Owner) -> BodyId {
-        let staged = self.bodies.write(DOMAIN, octets).await.expect("taken in");
+        let staged = self.bodies.write(DOMAIN, octets).await.expect("written");
         commit(&self.database, &staged, owner).await;
         staged.id
     }
@@ -101,7 +101,7 @@ impl BucketFixture {
 
     pub(crate) async fn problems(&self) -> Vec<Problem> {
         let options = VerifyOptions { read_bodies: true };
-        self.bodies.verify(options, |_| ()).await.expect("walks").problems
+        self.bodies.verify(options, |_| ()).await.expect("verifies").problems
     }
 
     /// Returns the number of objects that contain bodies.
@@ -115,7 +115,7 @@ impl BucketFixture {
 }
 
 pub(crate) async fn open(database: &Database, config: &BucketConfig, settings: BodyStoreConfig) -> BodyStore {
-    let bucket = Bucket::connect(config).expect("settings");
+    let bucket = Bucket::connect(config).expect("valid settings");
     BodyStore::open(database.clone(), bucket, Secret::new([42; 32]), settings).await.expect("opens")
 }
 

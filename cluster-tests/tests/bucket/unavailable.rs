@@ -22,12 +22,12 @@ async fn reads_fail_fast_while_bucket_is_unavailable() {
     for _ in 0..100 {
         assert!(matches!(read(&fixture.bodies, id).await, Err(Error::Unavailable(_))));
     }
-    assert!(start.elapsed() < patience, "the others fail fast: {:?}", start.elapsed());
+    assert!(start.elapsed() < patience, "later reads must fail fast: {:?}", start.elapsed());
     fixture.server.plan().set_away(false);
     while let Err(error) = read(&fixture.bodies, id).await {
         assert!(matches!(error, Error::Unavailable(_)), "{error}");
         tokio::time::sleep(Duration::from_millis(20)).await;
-        assert!(start.elapsed() < Duration::from_secs(30), "the bucket is tried again regularly");
+        assert!(start.elapsed() < Duration::from_secs(30), "reads did not recover after the outage");
     }
 }
 
@@ -55,7 +55,7 @@ async fn bodies_staged_during_outage_are_packed_once() {
         assert!(matches!(fixture.bodies.pack_once().await, Err(Error::Unavailable(_))));
     }
     for (id, octets) in &kept {
-        assert!(read(&fixture.bodies, *id).await.expect("it is staged") == *octets);
+        assert!(read(&fixture.bodies, *id).await.expect("a staged body is readable") == *octets);
     }
     assert_eq!(fixture.bodies.pack_backlog().await.expect("counts").bodies, 51);
     fixture.server.plan().set_away(false);
@@ -78,7 +78,7 @@ async fn unacknowledged_segment_upload_is_deleted() {
     use sterna_cluster_tests::s3::Fault;
     let fixture = BucketFixture::new(BodyStoreConfig { retry_timeout: Duration::ZERO, ..settings() }).await;
     // Pack one body first, so that the domain's key is already uploaded.
-    let first = fixture.bodies.write(super::support::DOMAIN, &noise(1, 1000)).await.expect("taken in");
+    let first = fixture.bodies.write(super::support::DOMAIN, &noise(1, 1000)).await.expect("written");
     commit(&fixture.database, &first, owner(1)).await;
     fixture.bodies.pack_once().await.expect("packs");
     let id = fixture.put(&noise(2, 1000), owner(2)).await;

@@ -46,7 +46,7 @@ fn fetchmail_collects_mail_over_pop3_and_imap() {
             "-v",
         ]);
         run(&mut command).succeeded();
-        let text = fs::read_to_string(&taken).expect("what the program took");
+        let text = fs::read_to_string(&taken).expect("fetchmail wrote the messages");
         assert_eq!(text.matches("Subject: number").count(), 5, "{text}");
         assert_eq!(text.matches("\n.dots").count(), 5, "{text}");
         fs::remove_file(&taken).expect("a file");

@@ -24,11 +24,11 @@ fn getmail_collects_mail_over_imap_and_pop3() {
         );
         fs::write(folder.path().join("getmailrc"), settings).expect("a writable folder");
         run(Command::new("getmail").arg("--getmaildir").arg(folder.path())).succeeded();
-        fs::read_to_string(&taken).expect("what it took").matches("\nSubject: ").count()
+        fs::read_to_string(&taken).expect("getmail wrote it").matches("\nSubject: ").count()
     };
     mail::deliver(&server, "ann", "first");
     assert_eq!(get("SimpleIMAPSSLRetriever", Service::Imaps, false), 1);
-    assert_eq!(get("SimpleIMAPSSLRetriever", Service::Imaps, false), 1, "this one is known");
+    assert_eq!(get("SimpleIMAPSSLRetriever", Service::Imaps, false), 1, "the message was fetched twice");
     mail::deliver(&server, "ann", "second");
     assert_eq!(get("SimpleIMAPSSLRetriever", Service::Imaps, true), 2);
     assert_eq!(mail::count(&server, "ann"), 0);

@@ -15,7 +15,7 @@ fn scram_works_in_all_protocols() {
         let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
         wire.expect("* OK").contains("AUTH=SCRAM-SHA-256-PLUS").then_some(())
     };
-    wait_for("SCRAM is offered", is_offered);
+    wait_for("SCRAM to be offered", is_offered);
 
     // For the mechanism without PLUS, channel binding must be off in the client. Otherwise the client signals
     // that it supports binding, and the exchange fails as a downgrade attack.

@@ -45,7 +45,7 @@ fn neomutt_sends_reads_and_files_mail() {
     mail::wait_for_messages(&server, "ann", 2);
     let read = format!("neomutt -F neomuttrc -e 'push \"{KEYS}\"'");
     run(in_folder("script").args(["--quiet", "--return", "--command", &read, "/dev/null"])).succeeded();
-    let taken = fs::read_to_string(folder.path().join("taken")).expect("neomutt has read it");
+    let taken = fs::read_to_string(folder.path().join("taken")).expect("neomutt saved the message");
     assert!(taken.contains("Subject: first") && taken.contains("figures.csv"), "{taken}");
     let mut ann = mail::log_in(&server, "ann");
     for (name, count) in [("INBOX", 1), ("Archive", 1)] {

@@ -55,7 +55,7 @@ fn offlineimap_syncs_changes_in_both_directions() {
     let (name, _) = first.split_once(":2,").unwrap_or((&first, ""));
     let from =
         ["cur", "new"].map(|place| inbox.join(place).join(&first)).into_iter().find(|path| path.exists());
-    fs::rename(from.expect("it is there"), inbox.join("cur").join(format!("{name}:2,S"))).expect("a rename");
+    fs::rename(from.expect("a file"), inbox.join("cur").join(format!("{name}:2,S"))).expect("a rename");
     fs::write(inbox.join("new/1.local"), "Subject: written here\n\nHello.\n").expect("a writable folder");
     mail::command(&mut ann, "SELECT INBOX");
     mail::command(&mut ann, "STORE 2 +FLAGS (\\Deleted)");

@@ -30,5 +30,5 @@ fn sieve_connect_uploads_and_activates_script() {
     let listed = sieve_connect(&server, &["--list"]).succeeded();
     assert!(listed.stdout.contains("\"rules\" ACTIVE"), "{}", listed.stdout);
     mail::deliver(&server, "ann", "hello");
-    assert_eq!(mail::count(&server, "ann"), 0, "the script files it elsewhere");
+    assert_eq!(mail::count(&server, "ann"), 0, "the script must file the message into Archive");
 }

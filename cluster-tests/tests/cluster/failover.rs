@@ -73,10 +73,10 @@ fn killed_node_leaves_its_delivery_to_another() {
     let mut answered = begin("250 sent");
     receive_without_last_reply(&answered);
     answered.write_all(b"250 taken\r\n").expect("connected");
-    wait_for("the end of that delivery", || (mail::queue(&cluster.nodes[1]).len() == 2).then_some(()));
+    wait_for("the delivery to finish", || (mail::queue(&cluster.nodes[1]).len() == 2).then_some(()));
     cluster.nodes[0].kill();
     let killed = Instant::now();
-    assert_eq!(delivery.read(&mut [0]).expect("it is closed"), 0);
+    assert_eq!(delivery.read(&mut [0]).expect("the connection is closed"), 0);
     drop((delivery, unanswered, answered, listener));
     let sink = Sink::accepting(remote, port);
     sink.wait_for(2);
@@ -159,7 +159,7 @@ fn cluster_nodes_read_bodies_from_shared_bucket() {
     let leader = cluster.leader("mail", 0);
     cluster.nodes[leader].kill();
     assert_has(&cluster.nodes[(leader + 1) % 3], "ann", &subjects);
-    wait_for("a whole bucket", || {
+    wait_for("`bodies verify` to succeed", || {
         let verified =
             programs::run(&mut cluster.nodes[(leader + 2) % 3].command(&["bodies", "verify", "--read"]));
         verified.status.success().then_some(())

@@ -32,7 +32,7 @@ fn voters(cluster: &TestCluster, seen_by: usize) -> [Value; 2] {
 }
 
 fn wait_for_voters(cluster: &TestCluster, seen_by: usize, expected: [u64; 3]) {
-    wait_within(10 * TIMEOUT, "the nodes to vote", || {
+    wait_within(10 * TIMEOUT, "the nodes to become voters", || {
         (voters(cluster, seen_by) == [json!(expected), json!(expected)]).then_some(())
     });
 }
@@ -121,17 +121,17 @@ fn frontend_leaves_cluster_when_it_stops() {
 
     frontend.kill();
     frontend.run();
-    assert_eq!(nodes(), with(4), "a killed process continues under its number");
+    assert_eq!(nodes(), with(4), "a killed frontend must keep its node number");
     for next in [5, 6] {
         frontend.terminate();
         assert!(frontend.wait().success());
-        assert_eq!(nodes(), voters, "it has left the cluster");
+        assert_eq!(nodes(), voters, "a stopped frontend must leave the cluster");
         frontend.run();
         assert_eq!(nodes(), with(next));
     }
     let kept = fs::read_dir(frontend.data()).expect("a folder").flatten();
     let kept = kept.filter(|entry| entry.file_name().to_string_lossy().starts_with("removed-")).count();
-    assert_eq!(kept, 0, "nothing is left of former identities");
+    assert_eq!(kept, 0, "folders of former identities remain");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn change_of_list_moves_votes() {
     let all = all.lines().find(|line| line.starts_with("voters = ")).expect("a list").to_owned();
     let first = format!("{}]", all.split(',').next().expect("an address"));
     rewrite(&mut cluster, &|text| text.replace(&all, &first));
-    wait_within(10 * TIMEOUT, "two nodes to lose their votes", || {
+    wait_within(10 * TIMEOUT, "two voters to become learners", || {
         let groups = cluster.status(0)["groups"].clone();
         let is_done = |group: &Value| group["voters"] == json!([1]) && group["learners"] == json!([2, 3]);
         groups.as_array().is_some_and(|groups| groups.iter().all(is_done)).then_some(())

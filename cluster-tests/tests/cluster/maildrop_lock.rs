@@ -27,14 +27,14 @@ fn assert_locked(nodes: &[TestServer]) {
 fn maildrop_lock_holds_on_all_nodes() {
     let mut cluster = TestCluster::start(&["ann"]);
     for node in &cluster.nodes {
-        let mut session = log_in(node).expect("free as soon as QUIT is answered");
+        let mut session = log_in(node).expect("the lock is released before QUIT is answered");
         assert_locked(&cluster.nodes);
         session.ask("QUIT", "+OK");
     }
     drop(log_in(&cluster.nodes[0]).expect("free"));
-    let _session = wait_for("the end of the disconnected session", || log_in(&cluster.nodes[2]).ok());
+    let _session = wait_for("the disconnected session to end", || log_in(&cluster.nodes[2]).ok());
     assert_locked(&cluster.nodes);
     cluster.nodes[2].kill();
-    let _session = wait_for("the lock of the killed node to end", || log_in(&cluster.nodes[1]).ok());
+    let _session = wait_for("the killed node's lock to expire", || log_in(&cluster.nodes[1]).ok());
     assert_locked(&cluster.nodes[..2]);
 }

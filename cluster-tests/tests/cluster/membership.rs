@@ -41,7 +41,7 @@ fn join_token_admits_only_one_node() {
     let fresh = cluster.nodes[1].cli(&["cluster", "token"]).stdout;
     let [_, command, subcommand, at, token, authority] = fresh.split_whitespace().collect::<Vec<_>>()[..]
     else {
-        panic!("no command: {fresh}");
+        panic!("not a join command: {fresh}");
     };
     programs::run_with(&mut late.command(&[command, subcommand, at, "-", authority]), token.as_bytes())
         .succeeded();
@@ -124,7 +124,7 @@ fn follows_a_newcomer(leave: impl FnOnce(&mut TestServer), come_back: impl FnOnc
     come_back(&mut cluster.nodes[2]);
     deliver(&cluster.nodes[2], "ann", "it knows the new one");
     assert_has(&fourth, "ann", &["it knows the new one".into()]);
-    wait_for("its own voter to follow", || {
+    wait_for("the returned node to follow the new leader", || {
         let status = cluster.status(2);
         let groups = status["groups"].as_array().expect("groups").clone();
         groups.iter().all(|group| group["role"] == "follower" && group["leader"] == 4).then_some(())

@@ -92,7 +92,7 @@ fn old_copy_gets_no_vote_without_quorum() {
     wait_for("a node without a quorum to become not ready", || (!cluster.nodes[0].is_ready()).then_some(()));
     cluster.nodes[1].run();
     cluster.nodes[2].await_ready();
-    wait_for("the other nodes to take it in again", || {
+    wait_for("the node to become a voter again", || {
         let status = cluster.status(0);
         let is_voter = status["groups"][1]["voters"] == serde_json::json!([1, 2, 3]);
         (is_voter && status["nodes"][2]["state"] == "member").then_some(())

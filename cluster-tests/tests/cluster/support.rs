@@ -9,7 +9,7 @@ use crate::support::mail;
 
 /// Delivers one message as a mail server does: retries after a temporary failure or a closed connection.
 pub(super) fn deliver(server: &TestServer, account: &str, subject: &str) {
-    wait_for("a message to be taken", || {
+    wait_for("the message to be accepted", || {
         let mut wire: LineClient = mail::greet(server);
         let steps = [
             ("MAIL FROM:<someone@elsewhere.test>".to_owned(), "250"),

@@ -25,7 +25,7 @@ pub(crate) fn disks() -> Vec<Disk> {
         Ok(disks)
     });
     mounted.unwrap_or_else(|error| {
-        assert!(std::env::var_os("STERNA_MUST_MOUNT").is_none(), "no disk of its own for the test: {error}");
+        assert!(std::env::var_os("STERNA_MUST_MOUNT").is_none(), "cannot mount a test disk: {error}");
         print_uncaptured(&format!("skipped: mounting by FUSE is not allowed here: {error}"));
         Vec::new()
     })
@@ -42,7 +42,7 @@ pub(crate) fn on_each(
         for disk in disks {
             scope.spawn(move || {
                 loop {
-                    let next = numbers.lock().expect("no other panicked").next();
+                    let next = numbers.lock().expect("not poisoned").next();
                     let Some(number) = next else { return };
                     work(disk, number);
                 }

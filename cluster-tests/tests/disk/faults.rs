@@ -96,7 +96,7 @@ impl<'a> Trial<'a> {
         let said =
             format!("{failed:?}, {}: {:?}, {:?}: {}", told.status, told.refused, told.failed, told.log);
         if !(told.is_done && told.status.success() || has_ended || is_refused) {
-            return Err(format!("it neither continued nor reported the fault: {said}"));
+            return Err(format!("the program neither continued nor reported the fault: {said}"));
         }
         if !told.failed.iter().chain(&told.refused).all(|text| kind.is_told_by(text)) {
             return Err(format!("the error does not name its cause: {said}"));
@@ -150,14 +150,14 @@ fn befall(kind: &Kind, work: Work) {
         Ok(failed) => drop(came.fetch_add(u64::from(failed.is_some()), Ordering::Relaxed)),
         Err(error) => {
             let again = format!("STERNA_DISK_FAULT_AT={at} cargo test -p sterna-cluster-tests -- {test}");
-            failures.lock().expect("no other panicked").push(format!("{again}: {error}"));
+            failures.lock().expect("not poisoned").push(format!("{again}: {error}"));
         }
     });
-    let failures = failures.into_inner().expect("no other panicked");
+    let failures = failures.into_inner().expect("not poisoned");
     let (came, seconds) = (came.into_inner(), begun.elapsed().as_secs());
     let said = format!("{test}: {faults} of {count} actions, {came} failed, {seconds} s");
     print_uncaptured(&said);
-    assert!(failures.is_empty(), "{said}; {} were not survived:\n{}", failures.len(), failures.join("\n"));
+    assert!(failures.is_empty(), "{said}; {} trials failed:\n{}", failures.len(), failures.join("\n"));
     assert!(came > 0, "{said}");
 }
 

@@ -98,5 +98,5 @@ fn interrupted_first_start_succeeds_when_repeated() {
         spread(setting("STERNA_START_CUTS").unwrap_or(CUTS), actions, setting("STERNA_START_CUT_AT"));
     let (count, cut) = (points.len(), points.into_iter().filter(|at| server.start_twice(*at)).count());
     print_uncaptured(&format!("{count} of {actions} actions, {cut} cut"));
-    assert!(cut > 0, "nothing was cut");
+    assert!(cut > 0, "no start was interrupted");
 }

@@ -71,11 +71,11 @@ pub(crate) fn deliver_until_refused(server: &TestServer, most: usize) -> usize {
         wire.send_line(&format!("Subject: {taken}\r\n\r\n{body}\r\n."));
         let reply = wire.line().expect("a reply");
         if !reply.starts_with("250") {
-            assert!(reply.starts_with("45"), "a temporary error is due: {reply}");
+            assert!(reply.starts_with("45"), "expected a temporary error: {reply}");
             return taken;
         }
     }
-    panic!("{most} messages of 20 kB were taken by a full disk");
+    panic!("the server accepted {most} messages of 20 kB despite a full disk");
 }
 
 /// Returns lines of text that hardly compress.
@@ -112,10 +112,10 @@ fn full_disk_causes_only_temporary_errors() {
     // Port 25 closes, so that senders use the next MX.
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, server.port(Service::Mx))).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
-    assert!(server.is_ready(), "users can still read their mail");
+    assert!(server.is_ready(), "the server must stay ready, so that users can read their mail");
     mount.empty();
     wait_for("port 25 to open", || is_mx_open().then_some(()));
-    wait_for("room again", || accepts(&server).then_some(()));
+    wait_for("the server to accept mail again", || accepts(&server).then_some(()));
     let count = mail::count(&server, "ann");
     assert_eq!(count, taken + 2);
     server.kill();

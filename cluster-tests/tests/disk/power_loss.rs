@@ -54,7 +54,7 @@ impl<'a> History<'a> {
     /// Performs all runs of the seed. An error names the run that failed and the problem.
     fn run(mut self) -> Result<Figures, String> {
         for life in 0..=LIVES {
-            self.live(life).map_err(|error| format!("life {life}: {error}"))?;
+            self.live(life).map_err(|error| format!("run {life}: {error}"))?;
         }
         self.tally.disk = self.disk.take_tally();
         Ok(self.tally)
@@ -129,7 +129,7 @@ fn acknowledgement_before_sync_is_detected() {
     }
 }
 
-/// Each seed waits for its disk most of the time, so the seeds are divided among tests that run at the same time.
+/// The seeds are divided among tests that run in parallel, because each run mostly waits for its disk.
 mod power_loss_keeps_acknowledged_commits {
     use super::check_quarter;
 
@@ -161,16 +161,17 @@ fn check_quarter(quarter: u64) {
     let (figures, failures) = (Mutex::new(Figures::default()), Mutex::new(Vec::new()));
     let own = first + seeds * quarter / 4..first + seeds * (quarter + 1) / 4;
     run_seeds(own, false, |seed, outcome| match outcome {
-        Ok(one) => figures.lock().expect("no other panicked").add(&one),
+        Ok(one) => figures.lock().expect("not poisoned").add(&one),
         Err(error) => {
             let line = format!("STERNA_POWER_LOSS_FIRST={seed} STERNA_POWER_LOSS_SEEDS=1: {error}");
-            failures.lock().expect("no other panicked").push(line);
+            failures.lock().expect("not poisoned").push(line);
         }
     });
-    let failures = failures.into_inner().expect("no other panicked");
-    let Figures { lives, cuts, commits, disk, .. } = figures.into_inner().expect("no other panicked");
+    let failures = failures.into_inner().expect("not poisoned");
+    let Figures { lives, cuts, commits, disk, .. } = figures.into_inner().expect("not poisoned");
     print_uncaptured(&format!(
-        "quarter {} of {seeds} seeds, {lives} lives, {cuts} cuts, {commits} commits acknowledged, {} s; files made {:?}, removed {:?}; {:?}",
+        "quarter {} of {seeds} seeds, {lives} runs, {cuts} cuts, {commits} commits acknowledged, {} s; \
+         files created {:?}, removed {:?}; {:?}",
         quarter + 1,
         begun.elapsed().as_secs(),
         disk.made,

@@ -56,7 +56,7 @@ fn mailbox(imap: &mut Imap<'_, '_>, ledger: &Ledger, place: Mailbox) -> io::Resu
         imap.each_message(place, look)?;
     }
     let last = found.last_key_value().map_or(0, |(last, _)| u64::from(*last));
-    assert!(last < status["UIDNEXT"], "{place:?}: {last} is there, {status:?}");
+    assert!(last < status["UIDNEXT"], "{place:?}: UID {last} is not below UIDNEXT: {status:?}");
     let with = |flag: &str| found.values().filter(|own: &&Own| own.flags.contains(flag)).count();
     let recount = [
         ("MESSAGES", found.len() as u64),
@@ -69,10 +69,10 @@ fn mailbox(imap: &mut Imap<'_, '_>, ledger: &Ledger, place: Mailbox) -> io::Resu
     }
     ledger.known(|known| {
         let back = found.keys().find(|uid| known.gone.contains(&(place, **uid)));
-        assert!(back.is_none(), "{back:?} in {place:?} was expunged and is back");
+        assert!(back.is_none(), "{back:?} in {place:?} was expunged and has reappeared");
         for ((_, uid), name) in known.seen.iter().filter(|((seen, _), _)| *seen == place) {
             let is_accounted = found.contains_key(uid) || known.gone.contains(&(place, *uid));
-            assert!(is_accounted, "{name} was {uid} in {place:?} and is not there");
+            assert!(is_accounted, "{name} had UID {uid} in {place:?} and is missing");
         }
     });
     Ok(Found { messages: found, octets })
@@ -111,7 +111,7 @@ pub(super) fn attempts(
         let is_own = |own: &Own| matches!(own.name.kind, "edit" | "bulk");
         let own: BTreeMap<u32, Own> =
             messages.iter().filter(|(_, own)| is_own(own)).map(|(uid, own)| (*uid, own.clone())).collect();
-        assert_eq!(Some(&own), state, "what the editor knows of {place:?}");
+        assert_eq!(Some(&own), state, "{place:?} differs from the editor's state");
         for other in messages.values().filter(|own| !is_own(own)) {
             *copies.entry((other.name.clone(), *place)).or_default() += 1;
         }
@@ -128,24 +128,24 @@ pub(super) fn attempts(
             judge(name, attempt, &there, &mut counts);
         }
         let unknown = far.iter().find(|name| !known.attempts.contains_key(name));
-        assert!(unknown.is_none(), "{unknown:?} was never sent, and is at the other server");
+        assert!(unknown.is_none(), "the remote server has {unknown:?}, which was never sent");
     });
-    assert!(copies.is_empty(), "these were never sent there: {:?}", copies.keys().collect::<Vec<_>>());
+    assert!(copies.is_empty(), "messages in unexpected mailboxes: {:?}", copies.keys().collect::<Vec<_>>());
     counts
 }
 
 fn judge(name: &Name, attempt: &Attempt, there: &[usize], counts: &mut Counts) {
     let all = |count: usize| there.iter().all(|copies| *copies == count);
     match attempt.outcome {
-        Outcome::Unsent => assert!(all(0), "{name} was never sent whole: {there:?}"),
+        Outcome::Unsent => assert!(all(0), "{name} was not sent completely, but exists: {there:?}"),
         Outcome::Promised => {
             counts.promised += 1;
-            assert!(all(1), "{name} was acknowledged and is there {there:?} times: {attempt:?}");
+            assert!(all(1), "{name} was acknowledged, but exists {there:?} times: {attempt:?}");
         }
         Outcome::Unknown => {
             counts.doubtful += 1;
             counts.doubtful_there += usize::from(all(1));
-            assert!(all(0) || all(1), "{name} is there in part: {there:?} of {attempt:?}");
+            assert!(all(0) || all(1), "{name} was delivered inconsistently: {there:?} of {attempt:?}");
         }
     }
 }
@@ -183,7 +183,7 @@ fn quota((at, server): (usize, &TestServer), world: &SharedState, account: usize
         let refused = Imap::log_in(line, account)?.refused_append(place, &name)?;
         assert!(
             refused.contains("[OVERQUOTA]"),
-            "{} has not all of {octets} octets: {refused}",
+            "the usage of {} is below {octets} octets: {refused}",
             place.owner()
         );
         Ok(())

@@ -64,7 +64,7 @@ fn cluster_faults_lose_no_acknowledged_mail() {
         assert_eq!(audit::mailboxes(&world, at), found, "nodes 0 and {at} do not agree");
     }
     let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
-    wait_for("a whole bucket", || {
+    wait_for("`bodies verify` to succeed", || {
         // There is no need for `--read`, because each node has just read every message.
         let verified = programs::run(&mut nodes[1].command(&["bodies", "verify"]));
         verified.status.success().then_some(())
@@ -133,15 +133,15 @@ fn report(world: &SharedState, struck: &Struck, counts: &Counts) {
     for (fault, wait) in &waits {
         let (count, longest) = struck.get(fault).copied().unwrap_or_default();
         say(&format!(
-            "{fault}: {count} times, {} ms at most until all were ready; a client waited {} ms at most, {} refusals for now",
+            "{fault}: {count} times, all ready within {} ms; longest client wait {} ms, {} temporary errors",
             longest.as_millis(),
             wait.as_millis(),
             refusals.get(fault).copied().unwrap_or(0),
         ));
     }
     say(&format!(
-        "{} faults; {} messages acknowledged; {} attempts in doubt, of which {} are there; {} messages in mailboxes, \
-         {} at the other server, {} steps",
+        "{} faults; {} messages acknowledged; {} attempts in doubt, of which {} were stored; \
+         {} messages in mailboxes, {} at the remote server, {} steps",
         struck.values().map(|(count, _)| count).sum::<usize>(),
         counts.promised,
         counts.doubtful,

@@ -211,7 +211,7 @@ impl FaultInjector {
 
     fn stop(&mut self, place: usize, moment: Duration) {
         self.trio.nodes[place].terminate();
-        assert_eq!(self.trio.nodes[place].wait().code(), Some(0), "it did not exit cleanly");
+        assert_eq!(self.trio.nodes[place].wait().code(), Some(0), "the node did not exit cleanly");
         lasts(moment);
         self.launch(place);
     }
@@ -269,13 +269,13 @@ impl FaultInjector {
     }
 }
 
-/// Returns a time in seconds that exceeds the period in which repeated deliveries are detected, and sometimes
-/// also the period for which the queue retries.
+/// Returns two to eight days, in seconds. That always exceeds the period in which repeated deliveries are
+/// detected, and sometimes also the period for which the queue retries.
 fn days(random: &mut StdRng) -> i64 {
     random.random_range(2 * 86_400..8 * 86_400)
 }
 
 fn lasts(moment: Duration) {
-    #[expect(clippy::disallowed_methods, reason = "not a wait for anything: how long the fault lasts")]
+    #[expect(clippy::disallowed_methods, reason = "the sleep is the duration of the fault")]
     thread::sleep(moment);
 }

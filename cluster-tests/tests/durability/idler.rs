@@ -39,7 +39,7 @@ impl<'w> Idler<'w> {
             hear(&mut exists, imap.idle(TIMEOUT)?, place);
             let (told, found) = imap.search_all()?;
             hear(&mut exists, told, place);
-            assert_eq!(found, exists, "{place:?} has another number of messages than IDLE reported");
+            assert_eq!(found, exists, "{place:?}: SEARCH and IDLE disagree on the number of messages");
         }
         imap.command("LOGOUT").map(drop)
     }
@@ -57,7 +57,7 @@ fn hear(exists: &mut usize, told: Vec<String>, place: Mailbox) {
                 *exists = number;
             }
             "EXPUNGE" => {
-                assert!((1..=*exists).contains(&number), "{place:?} has {exists}: {line}");
+                assert!((1..=*exists).contains(&number), "{place:?} has {exists} messages: {line}");
                 *exists -= 1;
             }
             _ => {}

@@ -135,8 +135,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok((others, found.split(' ').skip(2).count()))
     }
 
-    /// Appends a message. Returns UIDVALIDITY and the UID. `is_known` says that the attempt is recorded in
-    /// the ledger.
+    /// Appends a message. Returns UIDVALIDITY and the UID. Set `is_known` if the attempt is recorded in the
+    /// ledger.
     pub(super) fn append(
         &mut self,
         place: Mailbox,

@@ -66,7 +66,7 @@ fn kill_again_and_again(server: &mut TestServer, world: &SharedState, kills: u64
         deaths.kills += 1;
         while deaths.kills < kills && random.random_bool(WHILE_STARTING) {
             server.launch();
-            #[expect(clippy::disallowed_methods, reason = "not a wait for anything: the moment of the kill")]
+            #[expect(clippy::disallowed_methods, reason = "the sleep picks a random moment for the kill")]
             thread::sleep(longest.mul_f64(random.random()));
             server.kill();
             deaths.kills += 1;
@@ -87,8 +87,8 @@ fn report(world: &SharedState, deaths: &Deaths, counts: &Counts, (loaded, all): 
     let sum: Duration = restarts.iter().sum();
     say(&format!(
         "{} messages acknowledged in {} s, {kills} kills ({while_starting} of them while starting), \
-         restarts {} ms on average, {} ms at most; {} attempts in doubt, of which {} are there; \
-         {} messages in mailboxes, {} at the other server, {} steps; {} s with the audit",
+         restarts {} ms on average, {} ms at most; {} attempts in doubt, of which {} were stored; \
+         {} messages in mailboxes, {} at the remote server, {} steps; {} s with the audit",
         counts.promised,
         loaded.as_secs(),
         (sum / restarts.len().max(1) as u32).as_millis(),

@@ -81,7 +81,7 @@ impl Ledger {
     pub(super) fn begin(&self, name: &Name, places: &[Mailbox], remote: bool) {
         let attempt = Attempt { places: places.to_vec(), remote, outcome: Outcome::Unsent };
         let before = self.known(|known| known.attempts.insert(name.clone(), attempt));
-        assert!(before.is_none(), "{name} was tried before");
+        assert!(before.is_none(), "{name} is already in the ledger");
     }
 
     /// Sets the outcome of an attempt. A client calls this before it sends the last octets, and again when
@@ -95,13 +95,13 @@ impl Ledger {
         self.known(|known| known.numbers.get(&place).copied().unwrap_or_default())
     }
 
-    /// Records values that the server reported. `floor` are the lower bounds from before the command.
+    /// Records values that the server reported. `floor` holds the lower bounds from before the command.
     pub(super) fn record_counters(&self, place: Mailbox, floor: Counters, now: Counters) {
         let same = floor.uid_validity == 0 || floor.uid_validity == now.uid_validity;
         assert!(same, "UIDVALIDITY of {place:?} changed: {floor:?}, {now:?}");
-        assert!(now.uid_next >= floor.uid_next, "UIDNEXT of {place:?} went back: {floor:?}, {now:?}");
+        assert!(now.uid_next >= floor.uid_next, "UIDNEXT of {place:?} decreased: {floor:?}, {now:?}");
         let modseq = now.highest_modseq >= floor.highest_modseq;
-        assert!(modseq, "HIGHESTMODSEQ of {place:?} went back: {floor:?}, {now:?}");
+        assert!(modseq, "HIGHESTMODSEQ of {place:?} decreased: {floor:?}, {now:?}");
         self.known(|known| {
             let numbers = known.numbers.entry(place).or_default();
             numbers.uid_validity = now.uid_validity;
@@ -110,7 +110,7 @@ impl Ledger {
         });
     }
 
-    /// Records the UIDs of newly stored messages, ascending. `floor` are the lower bounds from before the
+    /// Records the UIDs of newly stored messages, ascending. `floor` holds the lower bounds from before the
     /// command.
     pub(super) fn filed(&self, place: Mailbox, floor: Counters, uid_validity: u32, uids: &[u32]) {
         assert!(uids.is_sorted_by(|one, next| one < next), "UIDs in {place:?} do not ascend: {uids:?}");
@@ -123,7 +123,7 @@ impl Ledger {
     pub(super) fn record_seen(&self, place: Mailbox, uid: u32, name: &Name) {
         let before = self.known(|known| known.seen.insert((place, uid), name.clone()));
         let same = before.as_ref().is_none_or(|before| before == name);
-        assert!(same, "UID {uid} of {place:?} was {before:?} and is {name}");
+        assert!(same, "UID {uid} of {place:?} changed from {before:?} to {name}");
     }
 
     /// Records that the server has confirmed the removal of these UIDs.

@@ -43,7 +43,7 @@ impl Operation {
             Self::Append { at, own } => (state, *at, vec![own.clone()]),
             Self::Store { at, uids, mode, flags } => {
                 for uid in uids {
-                    change(&mut state[*at].get_mut(uid).expect("there").flags, *mode, flags);
+                    change(&mut state[*at].get_mut(uid).expect("a known UID").flags, *mode, flags);
                 }
                 (state, *at, Vec::new())
             }
@@ -70,7 +70,7 @@ impl Operation {
         let added = found[at].iter().filter(|(uid, _)| !rest[at].contains_key(uid));
         expected[at].extend(added.zip(new.iter()).map(|((uid, _), own)| (*uid, own.clone())));
         let is_whole = expected == *found && expected[at].len() == rest[at].len() + new.len();
-        if is_whole { Ok(true) } else { Err(format!("{self:?} of {before:?} left {found:?}")) }
+        if is_whole { Ok(true) } else { Err(format!("{self:?} on {before:?} gave {found:?}")) }
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) struct Refusal(pub(super) String);
 
 impl fmt::Display for Refusal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "refused for now: {}", self.0)
+        write!(out, "temporarily refused: {}", self.0)
     }
 }
 
@@ -136,7 +136,7 @@ impl SharedState {
             if steps > seen {
                 (seen, moved) = (steps, Instant::now());
             }
-            assert!(moved.elapsed() < TIMEOUT, "no client made progress, {steps} steps from the start");
+            assert!(moved.elapsed() < TIMEOUT, "the clients made no progress after {steps} steps");
             thread::park_timeout(TIMEOUT);
         }
     }
@@ -144,7 +144,7 @@ impl SharedState {
     /// Pauses between two messages of a client.
     pub(super) fn breathe(&self) {
         if !self.pace.is_zero() && !self.is_ending() {
-            #[expect(clippy::disallowed_methods, reason = "not a wait for anything: the load of a long run")]
+            #[expect(clippy::disallowed_methods, reason = "the sleep limits the load of a long run")]
             thread::sleep(self.pace);
         }
     }
@@ -202,7 +202,7 @@ impl SharedState {
                 *state.refusals.entry(fault).or_default() += 1;
             } else {
                 let is_owed = !was_wrong && self.lock().faults == since;
-                assert!(!is_owed, "{service:?} failed without a fault of the servers: {error}");
+                assert!(!is_owed, "{service:?} failed although no fault was injected: {error}");
             }
             if at % self.nodes.len() == first % self.nodes.len() {
                 thread::park_timeout(BREATH);
@@ -230,7 +230,7 @@ impl SharedState {
     }
 
     fn check(&self) {
-        assert!(!self.failed.load(Ordering::SeqCst), "ends because another client failed");
+        assert!(!self.failed.load(Ordering::SeqCst), "stopping because another client failed");
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, State> {

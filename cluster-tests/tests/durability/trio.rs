@@ -45,13 +45,13 @@ pub(super) fn keeps_all_mail(binary: &Path, meanwhile: impl FnOnce(&mut TestClus
         assert_eq!(audit::mailboxes(&world, at), found, "nodes 0 and {at} do not agree");
     }
     let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
-    wait_for("all bodies", || {
+    wait_for("`bodies verify` to succeed", || {
         let verified = programs::run(&mut nodes[1].command(&["bodies", "verify", "--read"]));
         verified.status.success().then_some(())
     });
     say(&format!(
-        "{} messages acknowledged; {} attempts in doubt, of which {} are there; {} messages in mailboxes, {} at the \
-         other server",
+        "{} messages acknowledged; {} attempts in doubt, of which {} were stored; \
+         {} messages in mailboxes, {} at the remote server",
         counts.promised, counts.doubtful, counts.doubtful_there, counts.messages, counts.far,
     ));
 }

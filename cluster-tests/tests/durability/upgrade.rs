@@ -47,7 +47,7 @@ fn downgrade_and_leader_last_upgrade_lose_no_mail() {
             let leader = trio.leader("mail", 0);
             (0..3).find(|place| *place != leader && is_old(&trio.nodes[*place], &old))
         };
-        let first = follower(trio).expect("two follow");
+        let first = follower(trio).expect("two nodes are followers");
         for binary in [binary::sterna(), &old, binary::sterna()] {
             restart(trio, first, binary, world);
         }

@@ -52,7 +52,7 @@ impl Crowd {
             let editors: Vec<_> = work.collect();
             let outcome = meanwhile();
             world.stop_faults();
-            let edits = editors.into_iter().map(|editor| editor.join().expect("an editor that ends well"));
+            let edits = editors.into_iter().map(|editor| editor.join().expect("no editor panics"));
             (outcome, edits.collect())
         })
     }

@@ -36,7 +36,7 @@ fn concurrent_rename_delete_and_append_take_turns() {
             assert!(is_done || answer.starts_with(REFUSALS[command]), "{}: {answer}", COMMANDS[command]);
             is_done
         });
-        assert_ne!(renamed, deleted, "round {round}: one of them comes first");
+        assert_ne!(renamed, deleted, "round {round}: exactly one of RENAME and DELETE must succeed");
         for client in &mut clients {
             assert_eq!(status(client, "Old", "MESSAGES"), None, "round {round}");
             assert_eq!(

@@ -56,7 +56,7 @@ fn random_commands_match_naive_account() {
                 (false, 0..=3) => {
                     client.connect(&cluster.nodes[rng.random_range(0..3)], rng.random());
                     let expected = &account[client.mailbox].messages;
-                    assert_eq!(&client.messages, expected, "client {number} returns in round {rounds}");
+                    assert_eq!(&client.messages, expected, "client {number} reconnects in round {rounds}");
                     connects += 1;
                 }
                 _ => {}
@@ -105,7 +105,7 @@ fn random_change(
         6 => Change::Move { uids, to: 1 - client.mailbox },
         _ => Change::Store {
             uids,
-            sign: ["+", "-", ""].choose(rng).expect("three"),
+            sign: ["+", "-", ""].choose(rng).expect("not empty"),
             flags,
             is_silent: rng.random(),
         },

@@ -79,7 +79,7 @@ impl Change {
         }
     }
 
-    /// Applies the command to the account, as a session would that has selected this mailbox.
+    /// Applies the command to the account. `selected` is the index of the session's selected mailbox.
     pub(super) fn apply(&self, account: &mut NaiveAccount, selected: usize) {
         match self {
             Self::Append { to, message } => account[*to].add(message.clone()),

@@ -85,7 +85,7 @@ impl SynchronizingClient {
         self.finish()
     }
 
-    /// Sends a command without reading its responses. [`Self::finish`] reads them.
+    /// Sends a command without reading its responses. [`Self::finish_change`] reads them.
     pub(super) fn begin(&mut self, change: &Change) {
         self.send(&change.command());
     }

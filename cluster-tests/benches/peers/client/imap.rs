@@ -14,7 +14,7 @@ pub(crate) struct Imap {
     wire: Wire,
     tag: u32,
     line: Vec<u8>,
-    /// Messages in the selected mailbox, from the last EXISTS response.
+    /// Number of messages in the selected mailbox, from the last EXISTS response.
     pub(crate) exists: u64,
     /// FETCH responses received so far.
     pub(crate) fetched: u64,

@@ -37,7 +37,7 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
         let ended = Instant::now();
         let after = session.count("INBOX")?;
         if after != before + appended {
-            bail!("INBOX has {after} messages after {appended} were appended to {before}");
+            bail!("INBOX has {after} messages, expected {before} existing plus {appended} appended");
         }
         Ok((appended, ended))
     })?;

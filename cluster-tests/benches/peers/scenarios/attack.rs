@@ -85,7 +85,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         let waits: Vec<_> = logins.into_iter().map(|login| login.join().ok().flatten()).collect();
         (waits, attack.join())
     });
-    let took = took.ok().context("the attack has failed")?;
+    let took = took.ok().context("the attacker's thread panicked")?;
     // This scenario runs its own server instead of the one in `stage`, so it records no machine load.
     let mut record = |key, value| stage.book.record(key, stage.server.name(), value, None);
     record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
@@ -119,7 +119,7 @@ fn prepare(owners: usize) -> Result<TestServer> {
         }
         for user in (0..owners).filter(|user| (kind(*user) == Owner::New) == is_restarted) {
             let answer = log_in(&server, home(user), &address(user), PASSWORD);
-            ensure!(answer.starts_with("t OK"), "user {user} before the attack: {answer}");
+            ensure!(answer.starts_with("t OK"), "user {user} cannot log in before the attack: {answer}");
         }
     }
     Ok(server)

@@ -79,7 +79,7 @@ fn publish(server: &TestServer, names: &NameServer) -> Result<()> {
     let records = server.cli(&["domain", "dns", DOMAIN]).stdout;
     let keys: Vec<&str> = records.lines().filter(|line| line.contains("._domainkey.")).collect();
     for key in &keys {
-        let (name, _) = key.split_once(' ').context("a record has a name")?;
+        let (name, _) = key.split_once(' ').context("the DKIM record has no name")?;
         // The text is in several quoted strings.
         let text: String = key.split('"').skip(1).step_by(2).collect();
         names.add_text(name.trim_end_matches('.'), &text);

@@ -11,7 +11,8 @@ use crate::server::address;
 
 /// Changes in one run.
 const CHANGES: usize = 200;
-/// The account is read back from every node once per this many changes, to check what the nodes report.
+/// Number of changes between two checks. A check reads the account back from every node, to confirm that the
+/// node has really applied the change.
 const LOOKED_AT: usize = 20;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {

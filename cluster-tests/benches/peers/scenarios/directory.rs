@@ -98,7 +98,7 @@ fn import(stage: &BenchContext<'_>, first: usize, end: usize) -> Result<()> {
     let mut command = server.command(&["account", "import", "-", "--json"]);
     let told: Value = serde_json::from_str(&run_with(&mut command, file.as_bytes()).succeeded().stdout)?;
     if told["made"].as_u64() != Some((end - first) as u64) {
-        bail!("accounts {first} to {end}: {told}");
+        bail!("import of accounts {first} to {end} is incomplete: {told}");
     }
     Ok(())
 }
@@ -114,7 +114,7 @@ fn known(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>
             let recipient = name(random.random_range(0..accounts));
             let asked = Instant::now();
             if !client.recipient(&recipient)? {
-                bail!("{recipient} is refused");
+                bail!("existing address {recipient} was refused");
             }
             waits.push(asked.elapsed().as_secs_f64() * 1_000.0);
         }
@@ -135,7 +135,7 @@ fn unknown(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f6
             let recipient = address(&format!("nobody{}", random.random_range(0..u64::MAX)));
             let asked = Instant::now();
             if client.recipient(&recipient)? {
-                bail!("{recipient} is accepted");
+                bail!("unknown address {recipient} was accepted");
             }
             waits.push(asked.elapsed().as_secs_f64() * 1_000.0);
         }

@@ -53,7 +53,7 @@ fn measure_command(
         session.command(SELECT)?;
     }
     stage.settle();
-    let server = Process(*stage.server.roots().first().context("no process")?);
+    let server = Process(*stage.server.roots().first().context("the server has no process")?);
     server.reset_peak()?;
     let (before, meter, began) = (server.resident_octets(), stage.meter(), Instant::now());
     session.command(command)?;

@@ -1,4 +1,4 @@
-//! Time to take the next due entry from a queue of a million messages, without protocols.
+//! Time to claim the next due entry from a queue of a million messages, measured directly on the storage API.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::results::percentile;
 const BATCH: usize = 500;
 /// Octets of an entry's envelope.
 const PAYLOAD: usize = 400;
-/// Entries that are taken.
+/// Maximum number of entries that the measurement claims.
 const TAKEN: usize = 5_000;
 /// One in this many entries is due. The other entries wait for their next attempt.
 const DUE_SHARE: usize = 10;

@@ -49,7 +49,7 @@ fn one_by_one(stage: &mut BenchContext<'_>, connections: usize, key: &'static st
         // Check the number of FETCH responses only if there is a single connection. If two connections make
         // the same change, only the first STORE has an effect.
         if connections == 1 && session.fetched - before < stored {
-            bail!("{stored} changes had only {} FETCH responses", session.fetched - before);
+            bail!("{stored} flag changes produced only {} FETCH responses", session.fetched - before);
         }
         Ok((stored, ended))
     })?;

@@ -72,7 +72,7 @@ impl Peer {
         postfix::write(&folder.join("postfix"), ports)?;
         let chown = Command::new("chown").arg("postfix").arg(folder.join("postfix/data")).status()?;
         if !chown.success() {
-            bail!("cannot make the user postfix the owner of its data folder");
+            bail!("cannot chown the Postfix data folder to the user `postfix`");
         }
         let mut peer = Self { kind, folder, certificates, ports, dovecot: None, postfix: None };
         peer.run()?;

@@ -1,5 +1,5 @@
-//! Writes the configuration of Postfix: Postfix accepts mail for the users and delivers the mail to Dovecot
-//! by LMTP. It syncs each queue file before the `250`, which is its default.
+//! Writes the configuration of Postfix, which accepts mail for the users and delivers it to Dovecot by LMTP.
+//! Postfix syncs each queue file before it replies `250`, as it does by default.
 
 use std::fs;
 use std::path::Path;

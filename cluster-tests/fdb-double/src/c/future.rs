@@ -73,7 +73,7 @@ unsafe fn with(future: Handle, read: impl FnOnce(&Output) -> bool) -> Code {
 }
 
 fn length(octets: &[u8]) -> c_int {
-    c_int::try_from(octets.len()).expect("a bounded length")
+    c_int::try_from(octets.len()).expect("the length fits into a C int")
 }
 
 #[unsafe(no_mangle)]
@@ -143,7 +143,7 @@ unsafe extern "C" fn fdb_future_get_keyvalue_array(
         // SAFETY: C passes pointers for the results.
         unsafe {
             put(pairs, raw.as_ptr());
-            put(count, c_int::try_from(raw.len()).expect("a bounded number"));
+            put(count, c_int::try_from(raw.len()).expect("the count fits into a C int"));
             put(more, (*has_more).into());
         }
         true

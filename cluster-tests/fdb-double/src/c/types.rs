@@ -79,7 +79,7 @@ impl RawPair {
     /// Creates a pair that points to `key` and `value`. The pair is valid as long as the octets of `key` and
     /// `value` do not move.
     pub(crate) fn new(key: &[u8], value: &[u8]) -> Self {
-        let length = |octets: &[u8]| c_int::try_from(octets.len()).expect("a bounded length");
+        let length = |octets: &[u8]| c_int::try_from(octets.len()).expect("the length fits into a C int");
         Self {
             key: key.as_ptr(),
             key_length: length(key),

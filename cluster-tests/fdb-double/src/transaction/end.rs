@@ -116,7 +116,7 @@ impl Transaction {
         future
     }
 
-    /// `fdb_transaction_on_error`: resets the transaction after a delay, or fails if a retry is pointless.
+    /// `fdb_transaction_on_error`: resets the transaction after a delay, or fails if it cannot be retried.
     pub(crate) fn on_error(self: &Arc<Self>, code: Code) -> Arc<Future> {
         let future = Future::new();
         let (transaction, waiting) = (self.clone(), future.clone());

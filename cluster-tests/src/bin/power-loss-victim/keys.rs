@@ -130,7 +130,7 @@ impl Content {
         }
         let total: u64 = counts.iter().sum();
         let counted = found.remove(&b"count"[..]).map_or(Ok(0), |value| number_in(&value))?;
-        ensure!(counted == total, "{counted} counted, the clients say {total}");
+        ensure!(counted == total, "`count` is {counted}, but the clients' counters add up to {total}");
         let mut expected = BTreeMap::new();
         let mut stamped = Vec::new();
         for (client, count) in (0..CLIENTS).zip(&counts) {
@@ -142,16 +142,16 @@ impl Content {
             stamped.extend((1..=*count).map(|number| stamp_value(client, number)));
         }
         for (key, value) in &expected {
-            ensure!(found.get(key) == Some(value), "{key:?} is {:?}", found.get(key).map(Vec::len));
+            ensure!(found.get(key) == Some(value), "{key:?} differs: {:?}", found.get(key).map(Vec::len));
         }
-        ensure!(found.len() == expected.len(), "{} keys, due are {}", found.len(), expected.len());
+        ensure!(found.len() == expected.len(), "found {} keys, expected {}", found.len(), expected.len());
         left_behind.sort();
         stamped.sort();
-        ensure!(left_behind == stamped, "{} versions, due are {}", left_behind.len(), stamped.len());
+        ensure!(left_behind == stamped, "found {} versions, expected {}", left_behind.len(), stamped.len());
         // If long values are stored in the log, the store's own maintenance also makes commits, so the
         // versions may have gaps.
         let has_gap = versions.windows(2).any(|two| two[1] != two[0] + 1);
-        ensure!(self.has_long_values || !has_gap, "versions are no prefix: {versions:?}");
+        ensure!(self.has_long_values || !has_gap, "the versions have a gap: {versions:?}");
         Ok(counts)
     }
 }
@@ -193,7 +193,7 @@ impl Client {
             loop {
                 match self.database.run(async |tx| self.transact(tx, next).await).await {
                     Ok(true) => break,
-                    Ok(false) => anyhow::bail!("client {} does not find what it wrote", self.number),
+                    Ok(false) => anyhow::bail!("client {} lost an earlier write", self.number),
                     // The machine is slow; nothing was changed.
                     Err(Error::Overloaded(_)) => {}
                     Err(error) => say(&format!("failed {}.{next} {error:?}", self.number)),

@@ -108,7 +108,7 @@ impl Stores {
                     store.init_account_in(tx, ACCOUNT, DOMAIN);
                     Ok(())
                 };
-                database.run(create).await.context("making the account")?;
+                database.run(create).await.context("creating the account")?;
                 store.mailbox(ACCOUNT, &name).await?
             }
             found => found?,
@@ -134,7 +134,7 @@ impl Stores {
             let text = self.store.read(record).await?.read_all(0..u64::MAX).await?;
             let number = text.split(|octet| *octet == b'\n').next().unwrap_or_default();
             let number: u64 = std::str::from_utf8(number)?.parse()?;
-            ensure!(text == self.text(number), "message {number} is not what was delivered");
+            ensure!(text == self.text(number), "message {number} differs from the delivered text");
             say(&format!("has {number}@{uid}"));
         }
         ensure!(kept == counted, "counters {kept:?}, recounted {counted:?}");

@@ -11,7 +11,7 @@
 //! | `has N` | N was found after opening |
 //! | `ready` | everything that was found is reported |
 //! | `ack N` | N is committed |
-//! | `drop N`, `gone N` | N is about to be removed, is removed |
+//! | `drop N`, `gone N` | N is about to be removed (`drop`), or has been removed (`gone`) |
 //! | `failed N …` | an attempt to commit N failed and is retried |
 //! | `refused …` | the stores could not be opened or read because of the disk |
 //! | `damage …` | the content is not what was written |
