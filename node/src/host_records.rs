@@ -12,7 +12,7 @@ use sterna_storage::types::DomainName;
 use crate::config::Config;
 
 const ADDRESS_NOTE: &str = "needed once for the server, unless a load balancer has this name";
-const PTR_NOTE: &str = "set by the provider of the address; the name must lead back to the address";
+const PTR_NOTE: &str = "set by the provider of the address; the name must resolve back to the address";
 const CAA_NOTE: &str =
     "optional: other authorities then cannot issue for this name, its aliases and names below it";
 const TLSA_NOTE: &str = "optional: only with DNSSEC, and if all nodes have this key and keep it on renewal";

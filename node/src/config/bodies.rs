@@ -30,8 +30,8 @@ pub struct BodiesSection {
     pub region: Option<String>,
     /// URL of the service. If `None`, the cloud provider's standard endpoint is used.
     pub endpoint: Option<String>,
-    /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, it does so when
-    /// `endpoint` is set.
+    /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, path style is used
+    /// when `endpoint` is set.
     pub path_style: Option<bool>,
     /// Allows an `http://` endpoint.
     pub plain_http: bool,
@@ -51,8 +51,8 @@ pub struct BodiesSection {
     pub timeout_seconds: u64,
     /// Maximum number of concurrent requests.
     pub requests: usize,
-    /// Maximum total size, in octets, of the bodies larger than `staging_octets` that are stored with the
-    /// metadata while the bucket is unavailable.
+    /// While the bucket is unavailable, bodies larger than `staging_octets` are stored with the metadata.
+    /// This limits their total size, in octets.
     pub away_octets: u64,
     /// Bodies up to this size are committed with the metadata and packed into segments later.
     pub staging_octets: usize,

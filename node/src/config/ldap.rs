@@ -1,5 +1,5 @@
-//! `[[login.ldap]]`: LDAP directories that check passwords. Settings that contradict each other are refused when the
-//! table is read.
+//! `[[login.ldap]]`: LDAP directories that check passwords. Settings that contradict each other are refused
+//! when the table is read.
 
 use std::path::PathBuf;
 
@@ -84,7 +84,7 @@ impl TryFrom<LdapTable> for LdapSection {
         }
         if let Some(wrong) = servers.iter().find(|server| !is_url(server)) {
             return Err(format!(
-                "{wrong:?} is no LDAP server: write ldaps://HOST or ldap://HOST, with :PORT if needed"
+                "{wrong:?} is not an LDAP URL: write ldaps://HOST or ldap://HOST, with :PORT if needed"
             ));
         }
         Ok(Self(LdapConfig { domains, servers, starttls: tls == TlsSetting::Required, authority, user }))
@@ -127,12 +127,12 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
             let reader = match (search_login, search_password_file) {
                 (Some(name), Some(file)) => Some((name.clone(), file.clone())),
                 (None, None) => None,
-                _ => return Err("search_login and search_password_file need each other".into()),
+                _ => return Err("set both search_login and search_password_file, or neither".into()),
             };
             Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader, hash_attribute })
         }
         _ => {
-            Err("set user, or search_base and search_filter: how users are named in the LDAP directory"
+            Err("set user, or search_base and search_filter, to locate users in the LDAP directory"
                 .into())
         }
     }

@@ -1,5 +1,5 @@
-//! `[[login.oidc]]`: identity providers for logins by token. Settings that cannot work are refused when the table is
-//! read.
+//! `[[login.oidc]]`: identity providers for logins by token. Settings that cannot work are refused when the
+//! table is read.
 
 use std::path::PathBuf;
 
@@ -65,11 +65,11 @@ impl TryFrom<OidcTable> for OidcSection {
             introspection_url: url,
         } = table;
         if !issuer.starts_with("https://") || issuer.len() == "https://".len() {
-            return Err(format!("{issuer:?} is no issuer: write its URL as in the tokens, https://HOST/…"));
+            return Err(format!("{issuer:?} is not an issuer URL: write https://HOST/…, as in the tokens"));
         }
         if audience.is_empty() {
             return Err(
-                "audience is empty: name the clients whose tokens are accepted, or every program of the \
+                "audience is empty: name the clients whose tokens are accepted; otherwise any program of the \
                         organisation could log in"
                     .into(),
             );

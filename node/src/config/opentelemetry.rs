@@ -34,7 +34,7 @@ impl TryFrom<Table> for OpenTelemetrySection {
         let url = Url::parse(&endpoint).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
         let Some(mut url) = url else {
             return Err(format!(
-                "{endpoint:?} is no endpoint: write it as http://collector.example.org:4318"
+                "{endpoint:?} is not an HTTP URL: write it as http://collector.example.org:4318"
             ));
         };
         if url.port() == Some(4317) {

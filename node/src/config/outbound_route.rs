@@ -111,7 +111,7 @@ pub(super) fn conflicts(routes: &[RouteSection], ipv6: bool) -> Vec<String> {
         let is_ipv6 = |source: &SourceAddress| source.family() == AddressFamily::Ipv6;
         if !ipv6 && !source_addresses.is_empty() && source_addresses.iter().all(is_ipv6) {
             wrong.push(format!(
-                "the route for domain = \"{domains}\" has an IPv6 source address only, but outbound.ipv6 is false"
+                "the route for domain = \"{domains}\" has only IPv6 source addresses, but outbound.ipv6 is false"
             ));
         }
     }
@@ -156,7 +156,7 @@ fn relay(table: &RouteTable) -> Result<Option<RelayConfig>, String> {
     };
     let login = match (&table.login, &table.password_file) {
         (Some(name), _) if name.is_empty() || name.contains(char::is_control) => {
-            return Err("login is not a login name".into());
+            return Err("login is empty or contains control characters".into());
         }
         (Some(name), Some(file)) => Some(LoginConfig { name: name.clone(), password_file: file.clone() }),
         (Some(_), None) => return Err("login needs password_file, a file that contains the password".into()),
@@ -221,7 +221,7 @@ fn tls(table: &RouteTable, relay: Option<&RelayConfig>) -> Result<TlsPolicy, Str
         }
         Some(TlsSetting::Opportunistic) if has_login => {
             return Err("a login needs tls = \"required\", or \"off\" for a relay host in a network that you trust: with \
-                        \"opportunistic\" anyone on the way could get the password"
+                        \"opportunistic\" an on-path attacker could get the password"
                 .into());
         }
         Some(TlsSetting::Implicit) => match relay {

@@ -305,7 +305,7 @@ pub struct LoginSection {
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
-    /// Whether a hint of each password is stored, to rank logins during an attack.
+    /// Whether a hint of each password is stored, to prioritize logins during an attack.
     pub stored_hints: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,

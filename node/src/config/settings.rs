@@ -80,7 +80,7 @@ pub struct Config {
     pub outbound: OutboundSection,
     /// Retry schedule and lifetime.
     pub queue: QueueSection,
-    /// How long the steps of each message are kept.
+    /// Retention of the message trace.
     pub trace: TraceSection,
     /// The audit log.
     pub audit: AuditSection,

@@ -1,4 +1,5 @@
-//! `[[login.sql]]`: SQL databases with password hashes. Settings that cannot work are refused when the table is read.
+//! `[[login.sql]]`: SQL databases with password hashes. Settings that cannot work are refused when the table
+//! is read.
 
 use std::path::PathBuf;
 

@@ -14,7 +14,7 @@ pub struct StandbySection {
     /// Bucket or folder in this node's region, configured with the same settings as `[bodies]`. If `None`,
     /// bodies are not copied.
     pub bodies: Option<BodiesSection>,
-    /// Rate limit for copying; 0 means no limit.
+    /// Rate limit for copying bodies; 0 means no limit.
     pub octets_per_second: u64,
     /// Whether this node's region has become the primary region, so that the copy is now the body store.
     #[serde(skip)]

@@ -362,7 +362,7 @@ fn bodies_outside_data_folder_are_kept_for_30_days() {
         assert_eq!(delay(&text("")), expected, "{}", text(""));
         assert_eq!(warnings_for(&text("")), [""; 0]);
         let set = text("grace_seconds = 2591999\n");
-        assert_eq!(delay(&set), month - 1, "a setting holds everywhere");
+        assert_eq!(delay(&set), month - 1, "an explicit setting overrides every default");
         let warnings = warnings_for(&set);
         assert_eq!(warnings.len(), usize::from(expected == month), "{set}: {warnings:?}");
         assert!(warnings.iter().all(|one| one.contains("bodies.grace_seconds is 2591999")), "{warnings:?}");

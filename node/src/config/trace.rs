@@ -1,4 +1,4 @@
-//! `[trace]`: how long the steps of each message are kept.
+//! `[trace]`: retention of the message trace, which records the steps of each message.
 
 use std::time::Duration;
 

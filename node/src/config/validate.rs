@@ -31,8 +31,8 @@ pub(super) fn check(config: &Config) -> Vec<InvalidSetting> {
 const IMAP_SILENCE_SECONDS: u64 = 30 * 60;
 const POP3_SILENCE_SECONDS: u64 = 10 * 60;
 
-/// Maximum number of voters. Each commit waits for a majority of them, and a larger group would only add
-/// tolerance for more simultaneous failures than operators plan for.
+/// Maximum number of voters. Each commit waits for a majority of them. A larger group would tolerate more
+/// simultaneous failures, but operators do not plan for that many.
 const MOST_VOTERS: usize = 7;
 
 const KIB: u64 = 1 << 10;
@@ -181,7 +181,7 @@ pub(super) fn warnings(config: &Config) -> Vec<String> {
 fn even_voters(config: &Config) -> Option<String> {
     let count = config.cluster.voters.len();
     (count > 0 && count.is_multiple_of(2))
-        .then(|| format!("cluster.voters names {count} nodes: {} tolerate as many failures", count - 1))
+        .then(|| format!("cluster.voters names {count} nodes: {} tolerate just as many failures", count - 1))
 }
 
 /// Returns a warning if the deletion delay is so short that bodies could be deleted while a backup from the
@@ -288,7 +288,7 @@ fn voters(cluster: &ClusterSection) -> Option<InvalidSetting> {
 /// Checks that a standby names its region.
 fn standby(cluster: &ClusterSection) -> Option<InvalidSetting> {
     (cluster.standby && cluster.region.is_none())
-        .then(|| ("cluster.standby", "needs cluster.region, another one than that of the voters".into()))
+        .then(|| ("cluster.standby", "needs cluster.region, different from the voters' region".into()))
 }
 
 /// Checks that a frontend can join automatically at each start, and that no setting requires it to store

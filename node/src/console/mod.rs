@@ -1,6 +1,7 @@
 //! The console: pages for the browser that use the admin API. Their files are part of the binary.
 //!
-//! Reading order: `files` (what the browser loads), `routes`. The pages are in `assets`, beginning with `app.js`.
+//! Reading order: `files` (what the browser loads), `routes`. The pages are in `assets`, beginning with
+//! `app.js`.
 
 mod files;
 mod routes;

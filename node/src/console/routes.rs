@@ -1,4 +1,4 @@
-//! Serves the files of the console, with headers that forbid the browser to load anything from elsewhere.
+//! Serves the files of the console, with headers that stop the browser from loading other origins.
 
 use axum::Router;
 use axum::http::header::{

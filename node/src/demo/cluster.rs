@@ -30,7 +30,7 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     let stages = stages(folder, &bucket)?;
     form(&stages, screen, servers).await?;
     create_accounts(&stages[0], screen).await?;
-    screen.title("Ann sends to Bob on node 1: SMTP submission under TLS")?;
+    screen.title("Ann sends to Bob on node 1: SMTP submission over TLS")?;
     mail::send(&stages[0], screen).await?;
     kill_node(0, &stages, screen, servers).await?;
     instructions::commands(&stages[1], screen)?;

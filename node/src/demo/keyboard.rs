@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use tokio::sync::mpsc::{Receiver, channel};
 
-/// Ctrl-C as an octet. It is only read from a pipe, because a terminal turns Ctrl-C into a signal.
+/// Ctrl-C as an octet. It arrives only through a pipe, because a terminal turns Ctrl-C into a signal.
 const CTRL_C: u8 = 0x03;
 
 /// Key presses, read without Enter and without echo. Dropping this restores the terminal.

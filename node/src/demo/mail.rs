@@ -113,7 +113,7 @@ async fn reply(client: &mut Client, code: &str) -> anyhow::Result<String> {
     loop {
         let line = client.read_line().await?;
         if !line.starts_with(code) {
-            bail!("{line:?} instead of {code}");
+            bail!("got {line:?}, expected {code}");
         }
         if line.as_bytes().get(3) != Some(&b'-') {
             return Ok(line);

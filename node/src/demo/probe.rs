@@ -32,12 +32,12 @@ pub struct ProbeArguments {
     pub timeout: u64,
 }
 
-/// Sends a message, reads it on each server, and deletes it. Accepts any certificate, since a new server has a
-/// self-signed one.
+/// Sends a message, reads it on each server, and deletes it. Accepts any certificate, since a new server has
+/// a self-signed one.
 pub async fn probe(arguments: ProbeArguments) -> anyhow::Result<()> {
     let limit = Duration::from_secs(arguments.timeout);
     let result = tokio::time::timeout(limit, send_and_read(&arguments)).await;
-    result.with_context(|| format!("not finished after {} seconds", arguments.timeout))?
+    result.with_context(|| format!("timed out after {} seconds", arguments.timeout))?
 }
 
 async fn send_and_read(arguments: &ProbeArguments) -> anyhow::Result<()> {

@@ -69,7 +69,7 @@ pub(super) async fn cli(stage: &DemoServer, arguments: &[&str], input: &str) -> 
     let mut command = command(stage, arguments)?;
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn()?;
-    let mut stdin = child.stdin.take().context("a pipe")?;
+    let mut stdin = child.stdin.take().context("the command has no stdin pipe")?;
     stdin.write_all(input.as_bytes()).await?;
     drop(stdin);
     let output = child.wait_with_output().await?;

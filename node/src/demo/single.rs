@@ -66,9 +66,9 @@ pub(super) async fn create_accounts(stage: &DemoServer, screen: Screen) -> anyho
 
 /// Sends a message, reads it, and prints its trace fields and log lines.
 async fn send_and_read(stage: &DemoServer, screen: Screen) -> anyhow::Result<()> {
-    screen.title("Ann sends to Bob: SMTP submission under TLS")?;
+    screen.title("Ann sends to Bob: SMTP submission over TLS")?;
     let queue_id = mail::send(stage, screen).await?;
-    screen.title("Bob reads: IMAP under TLS")?;
+    screen.title("Bob reads: IMAP over TLS")?;
     let message = mail::read(stage, Some(screen)).await.context("reading the message back")?;
     screen.title(format_args!("Path of message {queue_id}: trace fields"))?;
     trace_fields(&message).try_for_each(|line| screen.line(format_args!("  {line}")))?;

@@ -60,7 +60,7 @@ async fn check_listing(
     let finding = |state, text: String| Finding::new(subject, &format!("{address} in {zone}"), state, text);
     let unusable = |reason: String| {
         finding(State::Unknown, format!("the list gives no usable answer: {reason}")).with_cure(
-            "check policy.dnsbl, and ask the list with your own name server: most refuse public resolvers",
+            "check policy.dnsbl, and query the list through your own resolver: most refuse public resolvers",
         )
     };
     if let Err(reason) = list.test(resolver).await {

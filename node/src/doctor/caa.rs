@@ -1,4 +1,5 @@
-//! Checks whether CAA records (RFC 8659) let the ACME authority issue the certificates that the server orders.
+//! Checks whether CAA records (RFC 8659) let the ACME authority issue the certificates that the server
+//! orders.
 
 use std::net::IpAddr;
 
@@ -105,7 +106,7 @@ impl Orders {
         };
         let usable: Vec<&str> = grants.into_iter().filter(is_own).filter(has_method).collect();
         if usable.is_empty() {
-            let cure = format!("keep them, and add {owner}. CAA 0 {tag} \"{own}\"");
+            let cure = format!("keep the records, and add {owner}. CAA 0 {tag} \"{own}\"");
             return problem(&format!("do not allow {own} with {}", self.method), cure);
         }
         match usable.iter().all(|grant| parameter(grant, "accounturi").is_some()) {

@@ -32,8 +32,8 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
     let (mail, senders, texts, others) = tokio::join!(
         check_exchanges(resolver, domain, &hosts),
         join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
-            // The SPF record of a host name applies only to delivery reports, and only that host sends them
-            // under its name.
+            // The SPF record of a host name applies only to delivery reports. Only the host itself sends
+            // reports under that name.
             let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
             check_senders(resolver, record, senders)
         })),
@@ -179,7 +179,7 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Fi
         "DMARC" => judge_dmarc(&found),
         "MTA-STS" => judge_announcement(wanted, &found),
         "TLS reports" if found.iter().any(|text| is_version(text, b"v=TLSRPTv1")) => {
-            (State::Ok, "others can send them".into())
+            (State::Ok, "other servers can send you reports".into())
         }
         "TLS reports" => (State::Optional, "you get no reports when TLS to your server fails".into()),
         _ => judge_key(wanted, &found),
@@ -193,7 +193,7 @@ fn judge_announcement(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) 
     match found.iter().any(|text| text == wanted.value.as_bytes()) {
         true => (State::Ok, "the policy is announced".into()),
         false => {
-            (State::Problem, "the policy is not announced, or with an old id: others do not read it".into())
+            (State::Problem, "the record is missing or has an old id: senders do not fetch the policy".into())
         }
     }
 }
@@ -209,7 +209,7 @@ fn judge_dmarc(found: &[Vec<u8>]) -> (State, String) {
 
 fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
     match &found.iter().filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
-        [] => (State::Problem, "the key is not published: your signatures count for nothing".into()),
+        [] => (State::Problem, "the key is not published: your signatures cannot be verified".into()),
         [key] if Some(key) == p_tag(wanted.value.as_bytes()).as_ref() => {
             (State::Ok, "the key is published".into())
         }
@@ -218,7 +218,7 @@ fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
     }
 }
 
-const SEVERAL_RECORDS: &str = "there are several records, so that none counts";
+const SEVERAL_RECORDS: &str = "there are several records, so none of them is valid";
 
 /// Returns the value of the tag `p`, a key or a policy, without white space.
 fn p_tag(text: &[u8]) -> Option<String> {
@@ -250,7 +250,7 @@ async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -
     match found {
         Ok((true, _)) => Finding::new(domain, &label, State::Ok, target),
         Ok((false, places)) if !places.is_empty() => {
-            let text = format!("leads to another server than {target}: mail programs get its settings");
+            let text = format!("leads to another server, not {target}: mail programs get wrong settings");
             Finding::new(domain, &label, State::Problem, text).with_values(places).with_cure(publish(wanted))
         }
         Ok(_) if wanted.required => {

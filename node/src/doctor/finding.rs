@@ -7,13 +7,13 @@ use sterna_storage::types::OperationId;
 /// Subject of the findings about the server itself.
 pub const SERVER: &str = "server";
 
-/// The check of a host's addresses, on which its other checks depend.
+/// Name of the check of a host's addresses. The host's other checks depend on this check.
 pub(super) const ADDRESS: &str = "address";
 
-/// The check that takes the place of all others if the records that a domain needs are not known.
+/// Name of the only check that is reported for a domain if its required records are unknown.
 pub const RECORDS: &str = "records";
 
-/// Hexadecimal digits of an id.
+/// Number of hexadecimal digits in an id.
 const ID_DIGITS: usize = 12;
 
 /// Outcome of a check.
@@ -31,7 +31,7 @@ pub enum State {
 }
 
 impl State {
-    /// Returns its name, as in JSON.
+    /// Returns the state's name, as in JSON.
     pub fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
@@ -41,13 +41,13 @@ impl State {
         }
     }
 
-    /// Returns the state with this name; `Unknown` for one of a later release.
+    /// Returns the state with this name, or `Unknown` for a name that a later release introduced.
     pub fn named(name: &str) -> Self {
         let known = [Self::Ok, Self::Optional, Self::Problem];
         known.into_iter().find(|state| state.name() == name).unwrap_or(Self::Unknown)
     }
 
-    /// Returns whether it causes an alert if it lasts.
+    /// Returns whether a finding that stays in this state raises an alert.
     pub fn needs_attention(self) -> bool {
         matches!(self, Self::Problem | Self::Unknown)
     }
@@ -83,7 +83,7 @@ impl Finding {
             .with_values([value])
     }
 
-    /// Adds what to do.
+    /// Sets the suggested fix.
     pub fn with_cure(self, cure: impl Into<String>) -> Self {
         Self { cure: cure.into(), ..self }
     }

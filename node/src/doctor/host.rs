@@ -99,12 +99,12 @@ pub(super) async fn check_greeting(host: &str, at: SocketAddr) -> Finding {
         Ok(Ok(line)) if line.starts_with("220") => Finding::new(host, &check, State::Ok, line),
         Ok(Ok(line)) => {
             let text = format!("no mail server greets there: {line:?}");
-            Finding::new(host, &check, State::Problem, text).with_cure("check which program has this port")
+            Finding::new(host, &check, State::Problem, text).with_cure("check which program uses the port")
         }
         Ok(Err(error)) => Finding::new(host, &check, State::Problem, format!("no connection: {error}"))
             .with_cure("open the port in the firewall, and check smtp.mx in the configuration"),
         // Many routers do not let a machine reach its own public address.
-        Err(_) => Finding::new(host, &check, State::Unknown, "no connection from this machine")
-            .with_cure("try it from another network: a firewall may keep all mail away"),
+        Err(_) => Finding::new(host, &check, State::Unknown, "timed out from this machine")
+            .with_cure("try it from another network: a firewall may be blocking all mail"),
     }
 }

@@ -50,7 +50,7 @@ fn check_certificate(octets: &[u8], now: Timestamp) -> Option<Finding> {
         _ => return Some(Finding::new(SERVER, &check, State::Ok, format!("valid until {until}"))),
     };
     let finding = Finding::new(SERVER, &check, State::Problem, text);
-    Some(finding.with_cure("renew it; with [acme] the log says why that fails"))
+    Some(finding.with_cure("renew it; with [acme], the log says why renewal fails"))
 }
 
 /// Checks the free space of the disk with the data folder.
@@ -64,7 +64,7 @@ pub(super) fn check_disk(folder: &Path) -> Finding {
 fn judge_disk(free_octets: u64, size_octets: u64) -> Finding {
     let text = format!("{:.1} of {:.1} GB are free", free_octets as f64 / 1e9, size_octets as f64 / 1e9);
     match free_octets < AMPLE_DISK_OCTETS.min(size_octets / 10) {
-        true => Finding::new(SERVER, "disk", State::Problem, format!("{text}: a full disk refuses mail"))
+        true => Finding::new(SERVER, "disk", State::Problem, format!("{text}: a full disk blocks mail"))
             .with_values(["low"])
             .with_cure("free or add space for server.data"),
         false => Finding::new(SERVER, "disk", State::Ok, text),

@@ -10,7 +10,8 @@ use super::host::check_greeting;
 use super::lookup::{addresses, mail_hosts, unknown};
 use crate::http::types::{DnsRecord, RelayTarget};
 
-/// Checks a domain with its mailboxes on the server `target`. `wanted` are the records that this installation needs.
+/// Checks a domain with its mailboxes on the server `target`. `wanted` are the records that this installation
+/// needs.
 pub(super) async fn check_relay(
     resolver: &Resolver,
     domain: &str,
@@ -64,7 +65,7 @@ async fn check_server(resolver: &Resolver, domain: &str, target: &RelayTarget) -
         _ => {
             let text = format!("{}: mail waits in the queue", greeting.text);
             Finding::new(domain, &check, State::Problem, text)
-                .with_cure("check that server, and whether its firewall lets this one in")
+                .with_cure("check that server, and whether its firewall allows connections from this server")
         }
     }
 }

@@ -28,7 +28,7 @@ pub trait Installation: Send + Sync {
     /// Returns the names of all domains and domain aliases.
     async fn domain_names(&self) -> Result<Vec<DomainName>>;
 
-    /// Checks a domain. Returns nothing if it has been deleted.
+    /// Checks a domain. Returns no findings if the domain has been deleted.
     async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding>;
 }
 

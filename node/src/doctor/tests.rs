@@ -150,7 +150,7 @@ async fn accepted_finding_returns_when_value_changes() {
     assert_eq!(run(&doctor, &[&key("one")]).await.problems, 1, "the acceptance has ended");
 
     accept(&doctor, &key("one")).await;
-    assert_eq!(doctor.tally().await.expect("counted").accepted, 1, "without another run");
+    assert_eq!(doctor.tally().await.expect("counted").accepted, 1, "counted without another run");
     assert_eq!(run(&doctor, &[]).await, Tally::default(), "the domain is deleted");
     assert!(doctor.accepted_ids().await.expect("read").is_empty());
 }

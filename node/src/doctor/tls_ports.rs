@@ -120,14 +120,14 @@ impl TlsClient {
             Some(Ok(())) => return finding(State::Ok, "answers, with a valid certificate".into()),
             Some(Err(reason)) => reason,
             // Many routers do not let a machine reach its own public address.
-            None => return finding(State::Unknown, "no answer to this machine".into()),
+            None => return finding(State::Unknown, "timed out from this machine".into()),
         };
         let (state, cure) = match (reason.contains("invalid peer certificate"), self.is_self_signed) {
             (true, true) => (State::Optional, "replace the self-signed certificate: set [acme] or [tls]"),
             (true, false) => {
                 (State::Problem, "use a valid certificate for this name; doctor.authority adds a CA")
             }
-            (false, _) => (State::Problem, "check the firewall, and which program or proxy has this port"),
+            (false, _) => (State::Problem, "check the firewall, and which program or proxy uses this port"),
         };
         finding(state, format!("{reason}: {consequence}")).with_error(&reason).with_cure(cure)
     }

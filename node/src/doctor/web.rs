@@ -1,5 +1,5 @@
-//! Fetches what a domain serves by HTTPS, as other servers and mail programs do: its MTA-STS policy, autoconfig and
-//! autodiscover.
+//! Fetches what a domain serves by HTTPS, as other servers and mail programs do: its MTA-STS policy,
+//! autoconfig and autodiscover.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -102,7 +102,7 @@ impl WebClient<'_> {
             Ok(Ok(_)) => "the answer is not that of this installation".to_owned(),
             Ok(Err(error)) => error.root_cause().to_string(),
             // Many routers do not let a machine reach its own public address.
-            Err(_) => return finding(State::Unknown, "no answer to this machine".into()),
+            Err(_) => return finding(State::Unknown, "timed out from this machine".into()),
         };
         finding(State::Problem, format!("{reason}: {}", page.consequence)).with_error(&reason).with_cure(
             format!("check public.https and the firewall, and use a certificate that is valid for {host}"),

@@ -23,7 +23,7 @@ pub(in crate::http) enum Access {
     /// Administrators of the server, and administrators of the domain `{name}` in the path.
     Domain,
     /// Administrators of the server, and administrators of the domain of `{address}` in the path.
-    /// Administrators of the domain cannot change an account that has more rights than they have.
+    /// No administrator can change an account that has rights beyond the administrator's own.
     Address,
     /// The callers of [`Self::Address`], and the account `{address}` itself.
     Account,

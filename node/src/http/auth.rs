@@ -68,8 +68,8 @@ pub(super) async fn prove(
     Json(ProofView { proof: proof(&token.0, &nonce) })
 }
 
-/// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1), for the routes that a backup region serves on its own, where
-/// accounts cannot log in.
+/// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1) against the admin token. Guards the routes that a
+/// backup region serves on its own. Accounts cannot log in to those routes.
 pub(super) async fn authorize(State(token): State<AdminToken>, request: Request, next: Next) -> Response {
     match bearer_token(request.headers()).is_some_and(|given| is_admin_token(given, &token.0)) {
         true => admit(Caller::Token, request, next).await,
@@ -141,7 +141,7 @@ mod tests {
         let mode = fs::metadata(&path).expect("there").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         fs::write(&path, "short\n").expect("written");
-        assert!(load_or_create(&path).is_err(), "never replaced");
+        assert!(load_or_create(&path).is_err(), "a short token must not be replaced");
     }
 
     #[test]

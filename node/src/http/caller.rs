@@ -100,12 +100,12 @@ impl Caller {
         }
         match admin.directory.domain(name).await? {
             Some(domain) if self.administers(domain.id) => Ok(()),
-            _ => Err(ApiError::forbidden(format!("the domain {name} is not yours"))),
+            _ => Err(ApiError::forbidden(format!("you do not administer the domain {name}"))),
         }
     }
 
-    /// Fails if an administrator of domains directs mail to a domain of this server that it does not
-    /// administer. Targets that were already set are allowed to stay.
+    /// Fails if a target is in a local domain that the caller does not administer. Targets in `before` were
+    /// already set, and may stay.
     pub(in crate::http) async fn check_targets<'a>(
         &self,
         admin: &ApiState,
@@ -118,7 +118,7 @@ impl Caller {
         for target in targets.into_iter().filter(|target| !before.contains(target)) {
             let domain = admin.directory.domain(target.domain()).await?;
             if domain.is_some_and(|domain| !self.administers(domain.id)) {
-                let text = format!("{target} is in a domain of this server that is not yours");
+                let text = format!("{target} is in a local domain that you do not administer");
                 return Err(ApiError::forbidden(text));
             }
         }

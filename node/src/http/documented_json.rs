@@ -1,6 +1,6 @@
-//! Reads JSON by the rules of JSON Schema, as the OpenAPI document describes it. Serde differs from these
-//! rules in two points. It accepts an array of values in place of a struct, although a new field would change
-//! the meaning of such an array. And it refuses `1.0` as an integer.
+//! Reads JSON by the rules of JSON Schema, to match the OpenAPI document. Serde differs from these rules in
+//! two ways. First, it accepts an array of values in place of a struct, although a new field would change the
+//! meaning of such an array. Second, it refuses `1.0` as an integer.
 
 use std::fmt;
 
@@ -19,8 +19,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for DocumentedJson<T> {
     }
 }
 
-/// Wraps each part of Serde's interface, and passes all calls on, except for [`Deserializer::deserialize_struct`] and
-/// [`Visitor::visit_f64`].
+/// Wraps each part of Serde's interface, and passes all calls on, except for
+/// [`Deserializer::deserialize_struct`] and [`Visitor::visit_f64`].
 struct Documented<T>(T);
 
 macro_rules! pass_on {

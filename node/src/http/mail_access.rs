@@ -33,7 +33,7 @@ impl Caller {
     pub(super) fn require_mail_access(&self) -> ApiResult<()> {
         match self.has_mail_access() {
             true => Ok(()),
-            false => Err(ApiError::forbidden("this opens the mail of others: your role needs mail_access")),
+            false => Err(ApiError::forbidden("this exposes other users' mail: your role needs mail_access")),
         }
     }
 

@@ -28,7 +28,7 @@ pub(super) async fn negotiate(request: Request, next: Next) -> Response {
             field: error.field.clone(),
             error,
         };
-        *response.body_mut() = Body::from(serde_json::to_vec(&problem).expect("texts and a number are JSON"));
+        *response.body_mut() = Body::from(serde_json::to_vec(&problem).expect("the fields are valid JSON"));
         response.headers_mut().remove(header::CONTENT_LENGTH);
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
     }

@@ -1,4 +1,4 @@
-//! Records in the audit log each change, with the values before and after the change. Also records each time
+//! Records each change in the audit log, with the values before and after the change. Also records each time
 //! that the admin token is used to read an account's mail.
 
 use std::collections::BTreeMap;

@@ -166,7 +166,7 @@ fn accounts() -> [Route; 22] {
         patch("/accounts/{address}", Address, "Changes an account", account::update),
         delete("/accounts/{address}", Address, "Deletes an account", account::delete),
         post("/accounts/{address}/rename", Address, "Renames an account", account::rename),
-        put("/accounts/{address}/password", Own, "Changes the own password", password::change),
+        put("/accounts/{address}/password", Own, "Changes one's own password", password::change),
         get(
             "/accounts/{address}/aliases",
             Account,
@@ -179,14 +179,14 @@ fn accounts() -> [Route; 22] {
         get(
             "/accounts/{address}/shares",
             Own,
-            "Lists whom an account shares its mailboxes with",
+            "Lists the users that an account shares mailboxes with",
             share::list,
         ),
         put("/accounts/{address}/shares", Own, "Shares mailboxes with a user", share::update),
         post(
             "/accounts/{address}/shares/repair",
             Own,
-            "Removes what deleted accounts have left in the shares of an account",
+            "Removes entries of deleted accounts from the shares of an account",
             share::repair,
         ),
         get("/accounts/{address}/scripts", Account, "Lists mail filter scripts", scripts::list),
@@ -257,9 +257,9 @@ fn queue() -> [Route; 14] {
         post("/queue/{id}/hold", Admins, "Suspends the delivery of a message", queue::hold),
         post("/queue/{id}/release", Admins, "Resumes the delivery of a message", queue::release),
         post("/queue/{id}/retry", Admins, "Tries to deliver a message now", queue::retry),
-        get("/reports/dmarc", Admins, "Shows what others report about mail of the domains", report::dmarc),
-        get("/reports/tls", Admins, "Shows what others report about TLS to the mail hosts", report::tls),
-        get("/trace", Everyone, "Searches what has happened to messages", trace::search),
+        get("/reports/dmarc", Admins, "Shows DMARC reports received about the domains", report::dmarc),
+        get("/reports/tls", Admins, "Shows TLS reports received about the mail hosts", report::tls),
+        get("/trace", Everyone, "Searches the message trace", trace::search),
         get("/audit", Everyone, "Lists changes by administrators and users", audit::search),
         get("/trace/{id}", Everyone, "Shows what has happened to a message", trace::show),
     ]
@@ -274,12 +274,12 @@ fn server() -> [Route; 12] {
         get("/checks", Server, "Checks the server and its mail hosts", checks::server),
         get("/backups", Server, "Lists backups", backups::list),
         post("/backups", Server, "Makes a backup", backups::run),
-        post("/backups/verify", Server, "Checks a backup", backups::verify),
+        post("/backups/verify", Server, "Verifies backups", backups::verify),
         post("/backups/restore", Server, "Restores an account from a backup", backups::restore),
         post(
             "/region/merge",
             Server,
-            "Adds what a former primary region has accepted alone",
+            "Adds mail that only a former primary region has accepted",
             region_merge::run,
         ),
         get("/search", Server, "Shows how many mailboxes wait for the search index", search::status),
@@ -307,9 +307,9 @@ fn app_passwords() -> [Route; 3] {
     let all = "/accounts/{address}/app-passwords";
     let one = "/accounts/{address}/app-passwords/{id}";
     [
-        get(all, Account, "Lists passwords of single programs", app_password::list),
-        post(all, Own, "Creates a password for a program", app_password::create),
-        delete(one, Account, "Deletes the password of a program", app_password::delete),
+        get(all, Account, "Lists app passwords", app_password::list),
+        post(all, Own, "Creates an app password", app_password::create),
+        delete(one, Account, "Deletes an app password", app_password::delete),
     ]
 }
 
@@ -362,7 +362,7 @@ fn mail() -> [Route; 7] {
         get(messages, Own, "Exports messages", mail_export::messages),
         post(messages, Own, "Imports messages", mail_import::messages),
         get("/accounts/{address}/import", Own, "Shows the limits of an import", mail_import::target),
-        delete("/accounts/{address}/import", Own, "Forgets what was imported", mail_import::forget),
+        delete("/accounts/{address}/import", Own, "Deletes the import records", mail_import::forget),
         post("/accounts/{address}/import/lookup", Own, "Finds imported messages", mail_import::lookup),
     ]
 }
@@ -414,7 +414,7 @@ fn cluster() -> [Route; 7] {
         get("/cluster", Server, "Shows nodes and Raft groups", cluster::status),
         post("/cluster/tokens", Server, "Creates a join token", cluster::create_token),
         delete("/cluster/tokens", Server, "Revokes all join tokens", cluster::revoke_tokens),
-        delete("/cluster/nodes/{id}", Server, "Removes a node for good", cluster::remove),
+        delete("/cluster/nodes/{id}", Server, "Removes a node permanently", cluster::remove),
         post("/cluster/nodes/{id}/voter", Server, "Makes a node a voter", cluster::add_voter),
         post(
             "/cluster/nodes/{id}/copy",

@@ -39,7 +39,7 @@ impl EarlyApi {
         Self { routes: Arc::new(Mutex::new(region_router(state, token, health))) }
     }
 
-    /// Offers all routes from now on.
+    /// Serves all routes on connections that are accepted from now on.
     pub fn complete(&self, admin: Arc<ApiState>) {
         *self.routes.lock() = router(admin);
     }

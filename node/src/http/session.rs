@@ -89,8 +89,8 @@ pub(in crate::http) async fn start(
     Ok((secret, sign_in(admin, account, proof).await?))
 }
 
-/// Returns the account that has sent the request; `None` without a valid session. A request that changes something must
-/// carry the CSRF token.
+/// Returns the account that has sent the request; `None` without a valid session. Fails if a request other
+/// than GET or HEAD lacks the CSRF token.
 pub(super) async fn find(
     admin: &ApiState,
     method: &Method,
@@ -140,5 +140,5 @@ pub(in crate::http) fn password_mark(account: &Account) -> [u8; 16] {
 }
 
 pub(super) fn short_hash(octets: &[u8]) -> [u8; 16] {
-    *blake3::hash(octets).as_bytes().first_chunk().expect("32 octets hold 16")
+    *blake3::hash(octets).as_bytes().first_chunk().expect("a hash has at least 16 octets")
 }

@@ -39,7 +39,7 @@ pub struct ApiState {
     pub mail: MailStore,
     /// The mail queue.
     pub queue: Queue,
-    /// What has happened to each message.
+    /// The message trace: what has happened to each message.
     pub trace: TraceStore,
     /// Reports received from other mail systems.
     pub reports: ReportStore,
@@ -117,7 +117,7 @@ pub struct RegionState {
 pub(in crate::http) enum Entrance {
     /// Through the API's own port, which is not encrypted.
     Private,
-    /// Through the public HTTPS port, which accepts only logins of accounts.
+    /// Through the public HTTPS port, which does not accept the admin token.
     Public,
 }
 

@@ -94,8 +94,8 @@ mod tests {
             }
         };
         let (written, ()) = tokio::join!(server.write_all(&[0; 40]), slow);
-        written.expect("slow, but reads");
-        let error = server.write_all(&[0; 40]).await.expect_err("reads no more");
+        written.expect("a slow reader causes no timeout");
+        let error = server.write_all(&[0; 40]).await.expect_err("the client has stopped reading");
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 }

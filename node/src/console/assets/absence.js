@@ -33,10 +33,10 @@ function editor(address, { note, rules, include }) {
       field(t('First day'), h('input', { name: 'from', type: 'date', value: note.from })),
       field(t('Last day'), h('input', { name: 'until', type: 'date', value: note.until }))),
     field(t('Subject'), h('input', { name: 'subject', value: note.subject, placeholder: t('Away until 15 July') })),
-    field(t('Text'), h('textarea', { name: 'text', value: note.text }), t('Each person gets it once in seven days.')),
+    field(t('Text'), h('textarea', { name: 'text', value: note.text }), t('Each sender gets the note at most once in seven days.')),
     h('div', { class: 'row between' }, h('h3', {}, t('Rules')), button(t('Add a rule'), () => list.append(rule({})), 'plain')),
     list,
-    include && h('p', { class: 'small muted row' }, badge(include), t('This filter of another program stays active too.')),
+    include && h('p', { class: 'small muted row' }, badge(include), t('This filter from another program also stays active.')),
   ];
   const submit = async (given, element) => {
     const { active, from, until, subject, text } = given;

@@ -37,7 +37,7 @@ export function aliasesOf(address) {
   const create = (allowed) => dialog({
     title: t('Create an alias'),
     content: [
-      h('p', {}, t('A further address for one shop or list. Each account can have {count}.', { count: allowed })),
+      h('p', {}, t('An extra address for one shop or list. Each account can have up to {count}.', { count: allowed })),
       field(t('Begins with'), h('input', { name: 'name', pattern: '[A-Za-z0-9]{0,32}', placeholder: 'shop', autocapitalize: 'none' }), t('Letters and digits. A random part follows.')),
       field(t('Expires'), choice('days', [['', t('never')], ...[1, 7, 30, 365].map((days) => [days, date(Date.now() + days * 86_400_000)])])),
     ],

@@ -32,7 +32,7 @@ async function send(method, where, body) {
   try {
     response = await fetch(`v1/${where}`, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) });
   } catch {
-    throw new ApiError(0, 'unavailable', 'The server does not answer.');
+    throw new ApiError(0, 'unavailable', 'The server is not responding.');
   }
   if (response.ok) return response;
   const answer = await response.json().catch(() => ({}));
@@ -59,14 +59,14 @@ export async function work(method, where) {
   return last.result;
 }
 
-/** Logs in, and remembers what later requests need. */
+/** Logs in, and stores the CSRF token for later requests. */
 export async function logIn(login, password, code) {
   const session = await post('session', { login, password, code });
   csrfToken = session.csrf_token;
   return session;
 }
 
-/** Returns the session of this browser, or nothing. */
+/** Returns the session of this browser, or `undefined` if it is not logged in. */
 export async function currentSession() {
   try {
     const session = await get('session');

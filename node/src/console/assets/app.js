@@ -1,4 +1,4 @@
-// The frame of the console: login, navigation, and the page that the address names.
+// The frame of the console: login, navigation, and the page that the URL selects.
 
 import { currentSession, logIn, remove, whenLoggedOut } from './api.js';
 import { fill, h, icon } from './dom.js';
@@ -34,7 +34,7 @@ function isAdmin() {
   return session.role.server || session.role.domains.length > 0;
 }
 
-/** Reads the address: `#/accounts/ann@example.org?tab=rules`. */
+/** Parses the URL's fragment, such as `#/accounts/ann@example.org?tab=rules`. */
 function place() {
   const [where, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
   const [name, ...parts] = where.split('/').map(decodeURIComponent);
@@ -103,7 +103,7 @@ function frame(current) {
   return content;
 }
 
-/** Shows the page of the address, unless another one is opened before it has loaded. */
+/** Shows the page that the URL selects, unless the user navigates away while it loads. */
 async function showPage() {
   if (!session) return;
   const { name, parts, query } = place();

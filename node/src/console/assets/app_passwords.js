@@ -8,7 +8,7 @@ import { badge, button, card, cardTitle, changed, checkbox, choice, confirm, dia
 
 const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
 
-/** Where and how long a password works. */
+/** The protocols and the expiry date of a password. */
 function scope({ protocols, expires }) {
   const names = protocols ? protocols.map((name) => PROTOCOLS[name] ?? name).join(', ') : t('All protocols');
   if (!expires) return names;
@@ -36,12 +36,12 @@ export function appPasswords(address, isOwn) {
       [t('Last use'), (one) => (one.last_used ? ago(one.last_used) : t('never'))],
       ['', (one) => button(t('Delete'), () => drop(one), 'plain danger'), 'actions'],
     ], items, t('App passwords')),
-    empty: t('A password of its own for each phone or program can be taken back alone.'),
+    empty: t('Give each phone or program its own password, so that you can revoke it separately.'),
   });
   const content = h('div', {}, list());
   const drop = ({ id, name }) => confirm({
     title: t('Delete {name}?', { name }),
-    text: t('The program can no longer log in. Others connect again by themselves.'),
+    text: t('The program can no longer log in. Other programs reconnect automatically.'),
     label: t('Delete'),
     submit: async () => {
       changed(t('{name} is deleted.', { name }), await remove(path(['accounts', address, 'app-passwords', id])));

@@ -23,8 +23,8 @@ export function clientSetup(address) {
         setup.profile_image && qrCode(setup.profile_image),
         h('a', { class: 'button', href, download: 'email.mobileconfig' }, t('Download the profile'))),
       h('p', { class: 'muted small' },
-        t('The profile contains no password. The device asks for one: best enter an app password.'),
-        !setup.profile_signed && ` ${t('It warns that the profile is not signed.')}`));
+        t('The profile contains no password. When the device asks for one, preferably enter an app password.'),
+        !setup.profile_signed && ` ${t('The device warns that the profile is not signed.')}`));
   };
   get(path(['accounts', address, 'client-setup'])).then(show).catch((error) => fill(content, h('p', {}, error.message)));
   return card(t('Set up a phone or mail program'), content);

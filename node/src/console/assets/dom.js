@@ -1,6 +1,6 @@
 // Builds the page's elements. Texts become text nodes, never markup.
 
-/** Creates an element: attributes, `on…` listeners and children, which may be texts, elements, lists or nothing. */
+/** Creates an element. `on…` attributes add listeners. Children are strings, elements, arrays or empty values. */
 export function h(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
@@ -12,7 +12,7 @@ export function h(tag, attributes = {}, ...children) {
   return fill(element, children);
 }
 
-/** Replaces what an element contains. */
+/** Replaces an element's children. Skips `undefined`, `null` and `false`. */
 export function fill(element, ...children) {
   element.replaceChildren(...children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false));
   return element;

@@ -5,10 +5,10 @@
 export const SCRIPT = 'Sterna console';
 const HEAD = '# sterna-console ';
 
-/** What a new script contains. */
+/** The settings of a new script. */
 export const EMPTY = { note: { active: false, subject: '', text: '', from: '', until: '' }, rules: [], include: null };
 
-/** Returns a text as a string of Sieve (RFC 5228 §2.4.2). */
+/** Returns `text` as a Sieve quoted string (RFC 5228 §2.4.2). */
 function quote(text) {
   return `"${text.replace(/\r?\n/g, '\r\n').replace(/["\\]/g, '\\$&')}"`;
 }
@@ -37,7 +37,7 @@ export function write({ note, rules, include }) {
   return `${lines.join('\r\n')}\r\n`;
 }
 
-/** Parses a script that [`write`] has written. Returns nothing for a script of another program. */
+/** Parses a script that [`write`] has written. Returns `undefined` for a script of another program. */
 export function read(text) {
   if (!text.startsWith(HEAD)) return undefined;
   try {

@@ -1,4 +1,4 @@
-// Numbers, sizes and times for people.
+// Formats numbers, sizes and times for display.
 
 import { language, t } from './i18n.js';
 
@@ -16,7 +16,7 @@ export function size(octets) {
 export function readQuota(text) {
   if (!text) return null;
   const found = /^(\d+(?:[.,]\d+)?)\s*([KMGTP]?)(i?)B?$/i.exec(text.trim());
-  if (!found) throw new Error(t('A size looks like this: 5 GB'));
+  if (!found) throw new Error(t('Enter a size such as 5 GB'));
   const power = ' KMGTP'.indexOf(found[2].toUpperCase() || ' ');
   return Math.round(Number(found[1].replace(',', '.')) * (found[3] ? 1024 : 1000) ** power);
 }
@@ -36,7 +36,7 @@ export function date(milliseconds) {
 
 const STEPS = [['day', 86_400], ['hour', 3600], ['minute', 60], ['second', 1]];
 
-/** Formats a time as seen from now: `2 hours ago`. */
+/** Formats a time relative to now: `2 hours ago`. */
 export function ago(milliseconds) {
   const seconds = Math.round((milliseconds - Date.now()) / 1000);
   const [unit, length] = STEPS.find(([, length]) => Math.abs(seconds) >= length) ?? STEPS.at(-1);

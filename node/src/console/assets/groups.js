@@ -19,7 +19,7 @@ export function groupsOfDomain(domain, session) {
   const list = () => pages({
     load: (after) => get(path(['domains', domain, 'groups'], { search, after })),
     show: (items) => table(columns(), items, t('Groups')),
-    empty: search ? t('Nothing matches.') : t('No groups yet. A group is an address with members, who can be anywhere.'),
+    empty: search ? t('Nothing matches.') : t('No groups yet. A group is an address with members, who can be local or external.'),
   });
   const content = h('div', {}, list());
   const create = () => dialog({

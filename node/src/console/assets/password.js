@@ -8,7 +8,7 @@ export function generatePassword() {
   let password = '';
   while (password.length < 20) {
     const [octet] = crypto.getRandomValues(new Uint8Array(1));
-    // Octets above the last whole multiple would make some letters more likely.
+    // Rejects the highest values to avoid modulo bias.
     if (octet < 256 - (256 % LETTERS.length)) password += LETTERS[octet % LETTERS.length];
   }
   return password.replace(/(.{5})(?=.)/g, '$1-');

@@ -13,7 +13,7 @@ export function secondFactor(address, isOwn, done = () => {}) {
   const content = h('div', { class: 'body stack' });
   const refresh = async () => {
     const { active, recovery_codes: left } = await get(where);
-    const text = active ? t('Logins in the browser need a code. Mail programs need app passwords. Recovery codes left: {count}', { count: left }) : t('A password alone opens this account.');
+    const text = active ? t('Logins in the browser need a code. Mail programs need app passwords. Recovery codes left: {count}', { count: left }) : t('A password alone is enough to log in to this account.');
     const action = active ? button(t('Remove'), drop, 'danger') : isOwn && button(t('Set up'), create, 'primary');
     fill(content, h('p', {}, text), action && h('div', {}, action));
   };
@@ -25,7 +25,7 @@ export function secondFactor(address, isOwn, done = () => {}) {
       submit: async ({ code }) => {
         const { recovery_codes: codes } = await put(where, { code });
         await refresh();
-        showSecret(t('Recovery codes'), t('Keep these codes for the day on which the phone is lost. They are not shown again.'), codes.join(' ')).addEventListener('close', done);
+        showSecret(t('Recovery codes'), t('Keep these codes in case you lose your phone. They are not shown again.'), codes.join(' ')).addEventListener('close', done);
       },
       label: t('Turn on'),
     });
@@ -36,7 +36,7 @@ export function secondFactor(address, isOwn, done = () => {}) {
   };
   const drop = () => (isOwn
     ? dialog({ title: t('Remove the second factor?'), content: codeField(), submit: ({ code }) => off(code), label: t('Remove'), kind: 'danger' })
-    : confirm({ title: t('Remove the second factor?'), text: t('The password alone then opens the account.'), label: t('Remove'), submit: () => off() }));
+    : confirm({ title: t('Remove the second factor?'), text: t('The password alone is then enough to log in.'), label: t('Remove'), submit: () => off() }));
   refresh().catch((error) => fill(content, h('p', {}, error.message)));
   return card(t('Second factor'), content);
 }

@@ -23,7 +23,7 @@ const SEARCH_PAUSE = 250;
 /** A field that calls `search` with its text after a pause in typing, unless another page is opened meanwhile. */
 export function searchInput(search, attributes) {
   const input = h('input', { type: 'search', autocomplete: 'off', ...attributes });
-  // The address changes a moment before the page does.
+  // Compares URLs as well, because on navigation the URL changes shortly before the page is replaced.
   const page = () => location.hash.split('?')[0];
   let pause;
   input.addEventListener('input', () => {
@@ -40,7 +40,7 @@ export function searchTitle(text, search, action) {
   return cardTitle(text, [searchInput(search, { placeholder: t('Search'), 'aria-label': label }), action]);
 }
 
-/** A choice. `options` are pairs of value and text. */
+/** A drop-down list. `options` are pairs of value and text. */
 export function choice(name, options, value) {
   const select = h('select', { name }, options.map(([key, text]) => h('option', { value: key }, text)));
   select.value = value ?? options[0]?.[0] ?? '';
@@ -60,7 +60,7 @@ export function qrCode(image) {
   return h('img', { src: `data:image/svg+xml,${encodeURIComponent(image)}`, alt: t('QR code'), width: 200, height: 200 });
 }
 
-/** The head of a page: where it is, its title, and what can be done there. */
+/** The header of a page: breadcrumb, title and action buttons. */
 export function head(title, { crumb, below, actions = [] } = {}) {
   return h('div', { class: 'head' },
     h('div', {}, crumb && h('a', { class: 'crumb', href: crumb[1] }, `← ${crumb[0]}`), h('h1', { tabindex: -1 }, title), below),
@@ -76,7 +76,7 @@ export function cardTitle(text, action) {
   return [h('h2', {}, text), h('span', { class: 'push' }), action];
 }
 
-/** Shows a short text that goes away by itself, and that screen readers read. */
+/** Shows a short message for six seconds. Screen readers announce it. */
 export function notice(text) {
   const element = h('div', { class: 'appear' }, text);
   document.getElementById('notices').append(element);
@@ -112,7 +112,7 @@ export function values(form) {
 }
 
 /**
- * A form that shows the error of its work above its buttons. `submit` gets the values.
+ * A form that passes its values to `submit`. If `submit` throws, the error is shown above the buttons.
  */
 export function form({ content, submit, label, kind = 'primary', others = [], ...attributes }) {
   const problem = h('div', { role: 'alert' });

@@ -117,7 +117,7 @@ pub(in crate::http) async fn update(
     let change = change.0;
     let fields = changed_fields(&change);
     if !caller.is_server_admin() && change.recipients_per_day.is_some() {
-        let text = "only administrators of the server change recipients_per_day";
+        let text = "only server administrators may change recipients_per_day";
         return Err(ApiError::forbidden(text).in_field("recipients_per_day"));
     }
     let mail_access = caller.access_mail(account.id, opening_field(&change, &account))?;

@@ -55,7 +55,7 @@ fn is_in(account: &Account, domain: Option<DomainId>, caller: &Caller) -> bool {
     domain.is_none_or(|domain| account.domain == domain) && caller.administers(account.domain)
 }
 
-/// Reads accounts in the order of their ids until the page is full.
+/// Reads accounts in the order of their ids until the page is full or the scan limit is reached.
 async fn scan(
     admin: &ApiState,
     mut after: Option<AccountId>,

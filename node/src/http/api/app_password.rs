@@ -51,7 +51,7 @@ fn restrictions(new: &NewAppPasswordView, created: Timestamp) -> ApiResult<Restr
     }
     if new.days.is_some_and(|days| !(1..=limits::APP_PASSWORD_MAX_DAYS).contains(&days)) {
         return Err(
-            ApiError::invalid(format!("days: from 1 to {}", limits::APP_PASSWORD_MAX_DAYS)).in_field("days")
+            ApiError::invalid(format!("days must be 1 to {}", limits::APP_PASSWORD_MAX_DAYS)).in_field("days")
         );
     }
     let named = new.protocols.as_deref().unwrap_or_default();

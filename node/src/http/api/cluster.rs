@@ -72,7 +72,7 @@ pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<ClusterVie
         }
         _ => (
             known(membership, &silent),
-            Some("no quorum: the group config does not answer, showing the last known nodes".into()),
+            Some("no quorum: the config group does not answer, showing the last known nodes".into()),
         ),
     };
     Ok(Json(ClusterView {
@@ -204,7 +204,7 @@ pub(in crate::http) async fn transfer_leadership(admin: Context, id: ApiPath<u64
     Ok(Json(Empty {}))
 }
 
-/// Fails if the node cannot keep a copy of a group.
+/// Fails if the node cannot hold a replica: it is a frontend, was removed, or is unknown.
 async fn storing_member(membership: &ClusterNode, node: NodeId) -> ApiResult<()> {
     match member(membership, node).await? {
         known if known.site.is_frontend => {

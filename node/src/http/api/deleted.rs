@@ -40,7 +40,7 @@ pub(in crate::http) async fn list(
     let mailbox = mailbox_key(&admin, path.0).await?;
     let limit = query.0.limit.unwrap_or(limits::DELETED_PAGE_MESSAGES).clamp(1, limits::ADMIN_PAGE_ITEMS);
     let uid = |text: String| {
-        text.parse().ok().and_then(Uid::new).ok_or(ApiError::invalid("after is no UID").in_field("after"))
+        text.parse().ok().and_then(Uid::new).ok_or(ApiError::invalid("after: not a UID").in_field("after"))
     };
     let found = admin.mail.deleted_messages(mailbox, query.0.after.map(uid).transpose()?, true).take(limit);
     let items: Vec<_> = found.and_then(|message| view(&admin, message)).try_collect().await?;

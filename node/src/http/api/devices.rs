@@ -47,7 +47,7 @@ pub(in crate::http) async fn end_one(
     let id = shown_id::parse(&id).ok_or_else(missing)?;
     admin.directory.web_session(account.id, id).await?.ok_or_else(missing)?;
     admin.directory.delete_web_session(account.id, id).await?;
-    tracing::info!(account = %account.address, "session in a browser ended");
+    tracing::info!(account = %account.address, "browser session ended");
     Ok(Json(Empty {}))
 }
 

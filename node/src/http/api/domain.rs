@@ -207,7 +207,7 @@ fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> Api
     if let Some((field, _)) = for_server.into_iter().find(|(_, is_set)| *is_set && !caller.is_server_admin())
     {
         return Err(
-            ApiError::forbidden(format!("only administrators of the server change {field}")).in_field(field)
+            ApiError::forbidden(format!("only server administrators may change {field}")).in_field(field)
         );
     }
     if matches!(change.journal, Some(Some(_))) {
@@ -225,7 +225,7 @@ fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> Api
 fn junk_score_tenths(score: f64) -> Result<u32> {
     match (1.0..=100.0).contains(&score) {
         true => Ok((score * 10.0).round() as u32),
-        false => Err(Error::Invalid(format!("junk score {score}: from 1 to 100").into())),
+        false => Err(Error::Invalid(format!("junk score {score} must be from 1 to 100").into())),
     }
 }
 
@@ -256,7 +256,7 @@ pub(in crate::http) async fn delete(
     }))
 }
 
-/// Deletes the domain itself, after `accounts` accounts were deleted.
+/// Deletes a domain that has no accounts left. `accounts` is the number deleted, for the reply and the log.
 async fn delete_empty(
     admin: &ApiState,
     directory: &Directory,

@@ -117,7 +117,7 @@ fn content_length(headers: &HeaderMap, message_octets: u64) -> ApiResult<usize> 
     })?;
     let most = limits::IMPORT_REQUEST_OCTETS + usize::try_from(message_octets).unwrap_or(usize::MAX / 2);
     if length > most {
-        let message = format!("a request with messages has at most {most} octets");
+        let message = format!("an import request may have at most {most} octets");
         return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message));
     }
     Ok(length)
@@ -149,7 +149,7 @@ fn split(mut octets: Bytes) -> ApiResult<Vec<ReceivedMessage>> {
         messages.push(ReceivedMessage { head, text: octets.split_to(length) });
         if messages.len() > limits::IMPORT_REQUEST_MESSAGES {
             let most = limits::IMPORT_REQUEST_MESSAGES;
-            return Err(ApiError::invalid(format!("a request has at most {most} messages")));
+            return Err(ApiError::invalid(format!("a request may have at most {most} messages")));
         }
     }
     Ok(messages)

@@ -1,4 +1,4 @@
-//! Handler for changes of one's own password.
+//! Handler that lets users change their own password.
 
 use axum::Json;
 use axum::extract::Extension;
@@ -40,7 +40,7 @@ pub(in crate::http) async fn change(
     verified.map_err(|error| match error {
         LoginError::Unavailable => ApiError::unavailable(error.to_string()),
         LoginError::Locked { .. } => ApiError::locked(error.to_string()),
-        _ => ApiError::forbidden("the present password is wrong").in_field("current"),
+        _ => ApiError::forbidden("the current password is wrong").in_field("current"),
     })?;
     let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {

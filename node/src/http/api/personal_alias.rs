@@ -57,7 +57,7 @@ pub(in crate::http) async fn create(
 fn local_part(name: &str) -> ApiResult<String> {
     let most = limits::PERSONAL_ALIAS_NAME_OCTETS;
     if name.len() > most || !name.bytes().all(|octet| octet.is_ascii_alphanumeric()) {
-        let text = format!("the name of an alias has at most {most} letters from a to z and digits");
+        let text = format!("the name of an alias may have at most {most} ASCII letters and digits");
         return Err(ApiError::invalid(text).in_field("name"));
     }
     let symbol = |_| char::from(SYMBOLS[rand::random_range(0..SYMBOLS.len())]);

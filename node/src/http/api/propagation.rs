@@ -42,7 +42,7 @@ impl ApiState {
                 let left = limits::PROPAGATION_TIMEOUT.saturating_sub(begun.elapsed());
                 membership.wait_applied(version, left).await
             }
-            _ => Propagation::unknown(&membership.peers().current(), "no quorum in the group config"),
+            _ => Propagation::unknown(&membership.peers().current(), "no quorum in the config group"),
         }
     }
 }

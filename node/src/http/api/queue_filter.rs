@@ -156,7 +156,7 @@ async fn redirect_one(
         let mut envelope = Envelope::decode(payload)?;
         let replaced = target.apply(&mut envelope, now, |recipient| has_recipient(query, recipient));
         if replaced.is_empty() {
-            return Err(Error::Invalid("no selected recipient waits".into()));
+            return Err(Error::Invalid("no selected recipient is pending".into()));
         }
         *redirected.lock() = replaced;
         Ok(envelope.payload())

@@ -57,7 +57,7 @@ pub(in crate::http) async fn drill(State(state): State<RegionState>) -> ApiResul
     let cluster = state.cluster.as_ref();
     let standby = cluster.and_then(|cluster| Some((cluster, cluster.standby()?)));
     let (cluster, standby) =
-        standby.ok_or_else(|| ApiError::invalid("this node is no standby: cluster.standby is not set"))?;
+        standby.ok_or_else(|| ApiError::invalid("this node is not a standby: cluster.standby is not set"))?;
     let drill = standby.rehearse(cluster.registrar().cluster_key().clone()).await?;
     let Rehearsal { missing, read_bodies, damaged } = drill.result;
     let seconds = |age: Option<Duration>| age.map(|age| age.as_secs());
@@ -93,7 +93,7 @@ pub(in crate::http) async fn retry(
 ) -> ApiResult<Json<Empty>> {
     let id: QueueId = id.0.parse()?;
     backup(&state)?.retry(id).await?;
-    tracing::info!(%id, "held message is handed over again");
+    tracing::info!(%id, "retrying hand-over of held message");
     Ok(Json(Empty {}))
 }
 

@@ -30,7 +30,7 @@ pub(in crate::http) struct MergeQuery {
 /// Adds the mail that only the former primary region has accepted.
 pub(in crate::http) async fn run(admin: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
     let merge = admin.merge.clone();
-    let merge = merge.ok_or_else(|| ApiError::invalid("this node is in no primary region of a cluster"))?;
+    let merge = merge.ok_or_else(|| ApiError::invalid("this node is not in a cluster's primary region"))?;
     let MergeQuery { data, dry_run } = query.0;
     if !data.is_absolute() {
         return Err(ApiError::invalid("the data folder must be an absolute path"));

@@ -23,7 +23,7 @@ pub(super) async fn relay(
         Err(_) => names.any(|name| *name.as_str() == *host),
     };
     if is_here && admin.mx_ports.contains(&port) {
-        let text = format!("{host} port {port} is this server: name the one that has the mailboxes");
+        let text = format!("{host} port {port} is this server: name the server that has the mailboxes");
         return Err(ApiError::invalid(text));
     }
     Ok(DomainRelay { host, port, any_recipient })

@@ -56,7 +56,7 @@ pub(in crate::http) async fn confirm(
     let factor = admin.directory.second_factor(account.id).await?.filter(|factor| !factor.is_confirmed);
     let factor = factor.ok_or_else(|| ApiError::not_found("a second factor to confirm"))?;
     let Some(CodeMatch::Step(step)) = totp::find(&factor, &given.0.code, Timestamp::now()) else {
-        return Err(ApiError::invalid("the code is wrong: is the time of the phone right?").in_field("code"));
+        return Err(ApiError::invalid("the code is wrong: check the phone's clock").in_field("code"));
     };
     let (recovery_codes, hashes) = totp::recovery_codes();
     admin.directory.confirm_second_factor(account.id, step, &hashes).await?;

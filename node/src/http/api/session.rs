@@ -92,7 +92,8 @@ fn refusal(error: LoginError) -> ApiError {
     }
 }
 
-/// Returns whether the client is on this machine or in a trusted network, so that it may send a password without TLS.
+/// Returns whether the client is on this machine or in a trusted network, so that it may send a password
+/// without TLS.
 fn may_log_in_without_tls(admin: &ApiState, peer: IpAddr) -> bool {
     let mut trusted = admin.trusted_networks.iter();
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
@@ -134,7 +135,7 @@ pub(in crate::http) async fn logout(
 ) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
     let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
         return Err(ApiError::invalid(
-            "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} deletes that of an account",
+            "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} revokes an account's token",
         ));
     };
     admin.directory.delete_web_session(signed_in.account.id, session.id).await?;

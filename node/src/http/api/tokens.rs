@@ -43,7 +43,7 @@ pub(in crate::http) async fn create(
     let days = days.unwrap_or(limits::API_TOKEN_DEFAULT_DAYS);
     if !(1..=limits::API_TOKEN_MAX_DAYS).contains(&days) {
         return Err(
-            ApiError::invalid(format!("days: from 1 to {}", limits::API_TOKEN_MAX_DAYS)).in_field("days")
+            ApiError::invalid(format!("days must be 1 to {}", limits::API_TOKEN_MAX_DAYS)).in_field("days")
         );
     }
     let mut domains = names.as_ref().map(|_| BTreeSet::new());
@@ -55,7 +55,7 @@ pub(in crate::http) async fn create(
     let new = ApiToken { id, name, created, expires: created.plus(DAY * days), is_read_only, domains };
     if !new.restrict(admin.directory.admin_role(account.id).await?).is_any() {
         return Err(ApiError::invalid(
-            "the token could administer nothing: the account needs a role for that",
+            "the token would have no rights: give the account a role first",
         ));
     }
     admin.directory.put_api_token(account.id, &new).await?;

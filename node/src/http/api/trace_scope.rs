@@ -70,7 +70,7 @@ impl<'a> TraceScope<'a> {
         Ok(true)
     }
 
-    /// Returns whether an address belongs to the caller or its domains.
+    /// Returns whether an address belongs to the caller's account or to a domain that the caller administers.
     pub(super) async fn includes(&mut self, address: &str) -> Result<bool> {
         if let Some(known) = self.known.get(address) {
             return Ok(*known);

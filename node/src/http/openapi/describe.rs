@@ -85,7 +85,7 @@ impl Argument for IfMatch {
         operation.parameters.push(json!({
             "name": "If-Match",
             "in": "header",
-            "description": "An `ETag` of the object. If that has changed since, the request fails with 412.",
+            "description": "An `ETag` of the object. The request fails with 412 if the tag is outdated.",
             "required": false,
             "schema": { "type": "string" },
         }));
@@ -104,7 +104,7 @@ pub(in crate::http) trait PathParameters {
     fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema>;
 }
 
-/// Names the schema of each type of parameter.
+/// Maps each type of path parameter to the type that provides its schema.
 macro_rules! path_parameters {
     ($($parameter:ty: $schema:ty;)*) => {
         $(impl PathParameters for $parameter {

@@ -69,7 +69,7 @@ async fn deleted_object_is_in_audit_log_with_its_values() {
     let reads = "/accounts/user@a.example/mailboxes/1/messages";
     server.raw(Method::GET, &format!("/v1{reads}"), Some(TOKEN), String::new()).await;
     let found = entries(&server.ok(Method::GET, "/audit?object=user@a.example", Value::Null).await);
-    assert_eq!(found[0].0, "GET /accounts/{address}/mailboxes/{mailbox}/messages", "reading others' mail");
+    assert_eq!(found[0].0, "GET /accounts/{address}/mailboxes/{mailbox}/messages", "mail reads are logged");
 }
 
 #[tokio::test]
@@ -86,7 +86,7 @@ async fn owner_manages_group() {
     let (status, answer) = server.call_as(&user, Method::PATCH, path, members.clone()).await;
     assert_eq!((status, answer), (StatusCode::OK, json!({ "added": 2, "removed": 0 })));
     let (status, _) = server.call_as(&other, Method::PATCH, path, members).await;
-    assert_eq!(status, StatusCode::FORBIDDEN, "a member is no owner");
+    assert_eq!(status, StatusCode::FORBIDDEN, "only owners may change members");
     let change = json!({ "senders": "anyone", "name": "Developers" });
     let (status, group) = server.call_as(&user, Method::PATCH, "/groups/dev@a.example", change).await;
     assert_eq!((status, &group["senders"], &group["members"]), (StatusCode::OK, &json!("anyone"), &json!(2)));
@@ -134,11 +134,11 @@ async fn codes_work_once_and_lock_after_failures() {
     assert_eq!(
         login(json!(code)).await,
         (401, json!("code_needed")),
-        "the code that has confirmed it is used"
+        "the code that confirmed the second factor cannot be reused"
     );
     let recovery = &kept["recovery_codes"][0];
     assert_eq!(login(recovery.clone()).await.0, 201);
-    assert_eq!(login(recovery.clone()).await.0, 401, "used");
+    assert_eq!(login(recovery.clone()).await.0, 401, "a recovery code works only once");
     let password = Secret::new(PASSWORD.to_owned());
     let verify = async || {
         let source = "192.0.2.1".parse().expect("an address");
@@ -149,7 +149,7 @@ async fn codes_work_once_and_lock_after_failures() {
             .await
             .map(drop)
     };
-    assert_eq!(verify().await, Err(sterna_gateway::login::LoginError::AppPasswordNeeded), "in mail programs");
+    assert_eq!(verify().await, Err(sterna_gateway::login::LoginError::AppPasswordNeeded), "IMAP is refused");
     for _ in 0..4 {
         assert_eq!(login(json!("000")).await.0, 401);
     }

@@ -17,7 +17,7 @@ async fn bootstrap_cluster(folder: &std::path::Path) -> Arc<ClusterNode> {
     let address = config.cluster.address.clone().expect("set");
     bootstrap::init(folder, &address, Timestamp::now()).expect("made");
     let membership = ClusterNode::start(&config, Readiness::default()).await.expect("starts");
-    membership.wait_for_quorum().await.expect("its group answers");
+    membership.wait_for_quorum().await.expect("the node reaches quorum");
     membership
 }
 

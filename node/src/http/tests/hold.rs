@@ -11,7 +11,7 @@ async fn hold_stops_deletion_that_has_begun() {
     let user = directory.account_by_address(&address).await.expect("reads").expect("exists");
     server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
     // This is the last step of a deletion that checked for a hold before the hold was set.
-    let refused = directory.delete_account(user.id).await.expect_err("it is held");
+    let refused = directory.delete_account(user.id).await.expect_err("the hold blocks the deletion");
     assert!(refused.to_string().contains("legal hold"), "{refused}");
     server.ok(Method::DELETE, HOLD, Value::Null).await;
     server.ok(Method::DELETE, "/accounts/user@a.example", Value::Null).await;

@@ -41,7 +41,7 @@ async fn user_creates_and_deletes_personal_aliases() {
     let user = server.log_in("user@a.example").await;
     let path = "/accounts/user@a.example/personal-aliases";
     let create = async |body: Value| server.call_as(&user, Method::POST, path, body).await;
-    assert_eq!(create(json!({})).await.0, 403, "none by default");
+    assert_eq!(create(json!({})).await.0, 403, "personal aliases are off by default");
     server.ok(Method::PATCH, "/domains/a.example", json!({ "personal_aliases": 1 })).await;
     let long = "x".repeat(limits::PERSONAL_ALIAS_NAME_OCTETS + 1);
     for (field, wrong) in
@@ -68,7 +68,7 @@ async fn user_creates_and_deletes_personal_aliases() {
     let delete = async |alias: &str| {
         server.call_as(&user, Method::DELETE, &format!("{path}/{alias}"), Value::Null).await.0
     };
-    assert_eq!(delete("info@a.example").await, 404, "an administrator has created it");
+    assert_eq!(delete("info@a.example").await, 404, "users cannot delete an administrator's alias");
     assert_eq!(delete(alias).await, 200);
     assert_eq!(server.ok(Method::GET, path, Value::Null).await, json!({ "items": [], "allowed": 1 }));
 }

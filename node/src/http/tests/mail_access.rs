@@ -45,7 +45,7 @@ async fn administrator_without_right_opens_no_mail() {
     let change = json!({ "temporary_password": PASSWORD }).to_string();
     let (status, _) =
         server.raw(Method::PATCH, "/v1/accounts/root@b.example", token["token"].as_str(), change).await;
-    assert_eq!(status, 403, "a token is not the owner");
+    assert_eq!(status, 403, "an API token lacks the personal rights of its owner");
 }
 
 #[tokio::test]

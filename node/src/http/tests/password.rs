@@ -3,8 +3,8 @@
 use super::roles::PASSWORD;
 use super::*;
 
-/// An account whose password is in LDAP or SQL has no password here. In this test a temporary password lets such
-/// an account log in.
+/// An account whose password is in LDAP or SQL has no password here. In this test a temporary password lets
+/// such an account log in.
 #[tokio::test]
 async fn only_administrators_set_first_local_password() {
     let server = Server::with_roles().await;

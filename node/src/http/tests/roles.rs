@@ -436,7 +436,7 @@ async fn session_ends_with_logout_and_new_password() {
         async |session: &Session| server.call_as(session, Method::GET, "/session", Value::Null).await.0;
     assert_eq!((status(&first).await, status(&second).await), (StatusCode::OK, StatusCode::OK));
     let forged = Session { csrf: "forged".into(), cookie: first.cookie.clone() };
-    assert_eq!(status(&forged).await, StatusCode::OK, "reading needs no token");
+    assert_eq!(status(&forged).await, StatusCode::OK, "GET needs no CSRF token");
     let logout =
         async |session: &Session| server.call_as(session, Method::DELETE, "/session", Value::Null).await.0;
     assert_eq!(logout(&forged).await, StatusCode::FORBIDDEN);

@@ -1,4 +1,4 @@
-//! Passwords of single programs.
+//! App passwords: additional passwords of an account, each for one program.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -62,7 +62,7 @@ pub struct BackupVerificationView {
     pub octets: u64,
     /// Number of problems found.
     pub problem_count: u64,
-    /// The first of these problems.
+    /// The problems that were found first. The list may be shorter than `problem_count`.
     pub problems: Vec<BackupProblemView>,
 }
 

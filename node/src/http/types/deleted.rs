@@ -61,8 +61,8 @@ pub struct UndeleteRequest {
     /// Restore only messages that were deleted since this time, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
-    /// Mailbox that receives the messages; it is created if necessary. Default: the mailbox with the name of
-    /// the one from which they were deleted.
+    /// Mailbox that receives the messages; it is created if necessary. Defaults to the name of the mailbox
+    /// from which the messages were deleted.
     #[schemars(with = "Option<MailboxText>")]
     pub into: Option<MailboxName>,
     /// `next` of the previous response.

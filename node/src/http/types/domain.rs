@@ -265,7 +265,7 @@ pub struct DnsRecord {
     pub ttl_seconds: u32,
     /// Value of the record as in a zone file, but without quotes around text.
     pub value: String,
-    /// Whether the record is required. It is not if mail arrives and is trusted without the record.
+    /// Whether the record is required. A record is optional if mail arrives and is trusted without it.
     #[serde(default)]
     pub required: bool,
     /// Priority of an MX or SRV record. `priority`, `weight`, `port` and `target` repeat parts of `value`.
@@ -280,8 +280,8 @@ pub struct DnsRecord {
     /// Host to which an MX, SRV, CNAME or PTR record leads, without a trailing dot.
     #[serde(default)]
     pub target: Option<String>,
-    /// Where or on what condition to publish the record. Only the records that `all` adds have a note. Read
-    /// it before you publish such a record.
+    /// Where or on what condition to publish the record. Only the records that the parameter `all` adds have
+    /// a note. Read the note before you publish such a record.
     #[serde(default)]
     pub note: Option<String>,
 }

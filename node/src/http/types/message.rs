@@ -29,7 +29,7 @@ impl<'de> Deserialize<'de> for ImportIdView {
         let text = String::deserialize(deserializer)?;
         let is_valid = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let number = is_valid.then(|| u128::from_str_radix(&text, 16).ok()).flatten();
-        let number = number.ok_or_else(|| de::Error::custom("an id has 32 hexadecimal digits"))?;
+        let number = number.ok_or_else(|| de::Error::custom("an id must be 32 hexadecimal digits"))?;
         Ok(Self(ImportId(number.to_be_bytes())))
     }
 }

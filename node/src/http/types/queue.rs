@@ -77,9 +77,9 @@ pub struct QueueQuery {
     pub id: Option<String>,
     /// Address or domain of the sender; `<>` selects delivery reports.
     pub sender: Option<String>,
-    /// Address or domain of a recipient that still waits.
+    /// Address or domain of a pending recipient.
     pub recipient: Option<String>,
-    /// Domain of a waiting recipient, or name of the server that deferred that recipient. Subdomains match
+    /// Domain of a pending recipient, or name of the server that deferred that recipient. Subdomains match
     /// too.
     pub destination: Option<String>,
     /// Minimum age.

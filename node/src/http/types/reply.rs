@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorView {
     /// Kind of error, by what the caller can do: `not_found`, `exists`, `invalid`, `too_large`, `over_quota`,
-    /// `unauthorized`, `forbidden`, `changed`, `locked`, `unavailable`, `internal`.
+    /// `unauthorized`, `code_needed`, `forbidden`, `changed`, `locked`, `unavailable`, `internal`.
     pub kind: String,
     /// Human-readable text.
     pub message: String,

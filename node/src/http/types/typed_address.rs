@@ -27,7 +27,7 @@ impl TypedAddress {
     }
 }
 
-/// Converts a list.
+/// Unwraps each [`TypedAddress`] of a list.
 pub(in crate::http) fn into_addresses(typed: Vec<TypedAddress>) -> Vec<Address> {
     typed.into_iter().map(TypedAddress::into_inner).collect()
 }

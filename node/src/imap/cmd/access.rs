@@ -49,8 +49,8 @@ impl CommandContext<'_> {
             Some(address) => self.context.directory.account_by_address(&address).await?,
             None => None,
         };
-        // Each mailbox has only one valid name. A mailbox of another account is below the root for that kind
-        // of account, and the user's own mailboxes are below no root.
+        // Each mailbox has only one valid name. Another account's mailbox must be named with the namespace
+        // root for that kind of account. The user's own mailboxes must be named without a root.
         let is_right = |owner: &Arc<Account>| {
             owner.id != self.user() && !name.is_empty() && text.starts_with(root(owner))
         };
@@ -123,8 +123,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Reads the user's rights on the open mailbox again if an access control list of its account has changed. Ends the
-    /// session if the user may no longer read the mailbox.
+    /// Reads the user's rights on the open mailbox again if an access control list of its account has
+    /// changed. Ends the session if the user may no longer read the mailbox.
     pub(crate) async fn update_rights(&mut self) -> CommandResult<()> {
         let Some(selected) = self.session.selected.as_deref().filter(|selected| selected.path.is_shared())
         else {

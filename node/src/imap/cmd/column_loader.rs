@@ -17,8 +17,8 @@ use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
-/// A cached column must be copied to be extended. A command therefore extends it only if the number of
-/// messages that the command needs is at least 1/`MIN_SHARE` of the number in the column.
+/// Extending a cached column requires a copy of it. A command therefore extends the column only if the
+/// command needs at least 1/`MIN_SHARE` as many messages as the column holds.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.

@@ -154,7 +154,7 @@ impl CommandContext<'_> {
             Err(error) => {
                 // RFC 3501 §2.3.2: if the server cannot determine whether a message is recent, it counts as
                 // recent.
-                tracing::debug!(%error, "recent messages unknown");
+                tracing::debug!(%error, "cannot determine recent messages");
                 selected.client_view.uid_next
             }
         };
@@ -177,8 +177,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Whether a QRESYNC client has already seen a MODSEQ that is higher than the MODSEQ of an expunge not
-    /// yet reported to it.
+    /// Whether a QRESYNC client has an unreported expunge, but has already seen a higher MODSEQ than that of
+    /// the expunge.
     pub(crate) fn is_behind(&self) -> bool {
         let is_behind = |selected: &Selected| selected.complete_modseq < selected.client_view.highest_modseq;
         self.session.enabled.qresync && self.session.selected.as_deref().is_some_and(is_behind)

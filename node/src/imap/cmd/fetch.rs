@@ -76,8 +76,8 @@ fn reads_octets(item: &FetchItem) -> bool {
     matches!(item, FetchItem::Section { .. } | FetchItem::Binary { .. } | FetchItem::BinarySize { .. })
 }
 
-/// Answers FETCH. Messages that were expunged meanwhile are still in the client's view and are returned as
-/// long as the store keeps them.
+/// Answers FETCH. A message that another session has expunged may still be in the client's view. Such a
+/// message is returned as long as the store keeps it.
 pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult {
     if fetch.vanished && !call.session.enabled.qresync {
         return Err(StatusResponse::bad("ENABLE QRESYNC first").into());

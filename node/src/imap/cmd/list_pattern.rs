@@ -109,7 +109,7 @@ mod tests {
         }
         let name = "a".repeat(100);
         assert_eq!(Pattern::of(&"*%".repeat(2_000)).steps(&name), 100);
-        assert_eq!(Pattern::of(&"*a".repeat(101)).steps(&name), 1, "more letters than the name has");
+        assert_eq!(Pattern::of(&"*a".repeat(101)).steps(&name), 1, "longer than the name, so no scan");
         assert!(Pattern::new("", &"a".repeat(limits::IMAP_PATTERN_OCTETS + 1)).is_none());
     }
 

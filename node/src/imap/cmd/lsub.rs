@@ -6,8 +6,8 @@ use super::mailbox_tree::MailboxTree;
 use crate::imap::codec::writer;
 use crate::imap::response::{CommandResult, StatusResponse};
 
-/// Lists subscribed names. If a pattern with `%` matches an unsubscribed parent of a subscribed name, but not
-/// the subscribed name itself, the parent is listed as `\Noselect`.
+/// Lists subscribed names. A pattern with `%` may match an unsubscribed parent but not its subscribed child.
+/// The parent is then listed as `\Noselect`.
 pub(super) async fn run(call: &mut CommandContext<'_>, reference: &[u8], pattern: &[u8]) -> CommandResult {
     let encoding = call.session.enabled.names();
     if pattern.is_empty() {

@@ -105,9 +105,8 @@ impl MailboxTree {
     pub(super) async fn matching(&self, patterns: &[Pattern]) -> HashSet<&MailboxName> {
         let (mut matching, mut steps) = (HashSet::new(), 0);
         for (name, node) in &self.0 {
-            // The roots of shared mailboxes, and the levels below them that are not mailboxes, are listed
-            // only for patterns that list one level at a time (`%`). A client that lists with `*` would try
-            // to open them.
+            // Patterns with `*` skip the roots of shared mailboxes and the levels below them that are not
+            // mailboxes, because a client that lists with `*` would try to open those names.
             let is_level = node.leads_to_others && node.mailbox.is_none();
             for pattern in patterns.iter().filter(|pattern| !is_level || !pattern.matches_all_levels()) {
                 steps += pattern.steps(name.as_str());

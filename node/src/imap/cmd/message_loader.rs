@@ -101,8 +101,8 @@ impl MessageLoader<'_> {
         Ok(facts)
     }
 
-    /// Opens the messages that have a loaded record, in order, and reads ahead as many octets as `ahead`
-    /// reserves.
+    /// Opens, in order, the messages that have a loaded record. The size of the reservation `ahead` limits
+    /// the read-ahead.
     pub(super) fn octets<'f>(
         &self,
         facts: impl Iterator<Item = &'f LoadedMessage>,

@@ -1,4 +1,5 @@
-//! NOTIFY (RFC 5465): reports changes of all mailboxes that a client has named, whether or not a command is in progress.
+//! NOTIFY (RFC 5465): reports changes of all mailboxes that a client has named, whether or not a command is
+//! in progress.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -225,8 +226,8 @@ fn next_uid(call: &CommandContext<'_>) -> u32 {
     call.session.selected.as_ref().map_or(1, |selected| selected.client_view.uid_next)
 }
 
-/// Reads all mailboxes for which the client has requested events, and reports the changes of those that are
-/// not open.
+/// Reads all mailboxes for which the client has requested events, and reports their changes. Changes to the
+/// messages of the open mailbox are left to [`report_open`].
 pub(crate) async fn report_others(call: &mut CommandContext<'_>) -> CommandResult<()> {
     let Some(mut notify) = call.session.notify.take() else { return Ok(()) };
     let reported = compare(call, &mut notify).await;

@@ -12,7 +12,7 @@ pub(super) fn without_seen(mask: FlagMask) -> FlagMask {
     FlagMask { system: mask.system.minus(SystemFlags::EMPTY.with(SystemFlag::Seen)), ..mask }
 }
 
-/// A mailbox to which messages were added.
+/// The mailbox to which a command adds messages.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target {
     pub(super) mailbox: MailboxKey,
@@ -57,6 +57,6 @@ pub(super) async fn mark(call: &CommandContext<'_>, target: Target, seen: &UidSe
     let own_seen = target.has_own_seen.then(|| call.user());
     let store = StoreFlags { uids: seen, change: &change, unchanged_since: None, own_seen };
     if let Err(error) = call.context.store.store_flags_of(target.mailbox, store).await {
-        tracing::warn!(%error, "new messages in a shared mailbox stay unseen");
+        tracing::warn!(%error, "cannot mark new messages in a shared mailbox as seen");
     }
 }

@@ -163,8 +163,8 @@ impl CompiledSearch {
         }
     }
 
-    /// Evaluates the search for one message. Uses the view, the message's column `values`, and the index
-    /// results in `texts` if the index covers the message. Adds the message to `found` if it matches, and to
+    /// Evaluates the search for one message. `values` are the message's column values. `texts` are the index
+    /// results, if the index covers the message. Adds the message to `found` if it matches, and to
     /// `undecided` if more data is needed.
     pub(super) fn decide(
         &self,

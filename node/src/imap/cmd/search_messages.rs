@@ -17,8 +17,8 @@ use super::search_key::{CompiledSearch, KnownData};
 use crate::imap::response::CommandResult;
 use crate::limits;
 
-/// Evaluates the search on the messages for which the view alone is not enough, and adds the matching ones to
-/// `found`. Reports the progress to the client of `call`.
+/// Evaluates the search on `open`, the messages that the view alone could not decide. Adds the matches to
+/// `found`, and reports the progress to the client of `call`.
 pub(super) async fn match_in_store(
     (source, mut call): (MessageLoader<'_>, Option<&mut CommandContext<'_>>),
     compiled: &CompiledSearch,

@@ -115,7 +115,7 @@ async fn stream(
         call.out.send(piece).await?;
     }
     if left > 0 {
-        return Err(abort_literal(&Error::Corrupt("a body shorter than its record says".into())));
+        return Err(abort_literal(&Error::Corrupt("the body is shorter than its recorded size".into())));
     }
     Ok(())
 }

@@ -109,7 +109,7 @@ fn announce(call: &mut CommandContext<'_>) {
     writer::text(out, format_args!("* OK [MAILBOXID ({id})] Object identifier\r\n"));
 }
 
-/// RFC 9051 §6.3.2: the LIST response returns the name as the server spells it.
+/// Writes the LIST response, which gives the name as the server spells it (RFC 9051 §6.3.2).
 fn write_list(out: &mut Vec<u8>, path: &MailboxPath, enabled: crate::imap::session::Enabled) {
     out.extend_from_slice(b"* LIST () \"/\" ");
     writer::mailbox(out, &path.to_string(), enabled.names());

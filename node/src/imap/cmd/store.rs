@@ -27,8 +27,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
     // Resolve the set before updates are sent: `1:*` must not include messages that the client does not know
     // yet.
     let uids = call.session.selected().resolve_set(&store.set, store.uid)?;
-    // A silent STORE sends updates only after its change. Otherwise the last flags that the client received
-    // would be those from before the change.
+    // A silent STORE sends updates only after its change. If it sent them first, the last flags that the
+    // client received would be those from before the change.
     if !store.silent {
         call.send_updates(Expunges::Defer).await?;
     }

@@ -1,5 +1,5 @@
-//! Searches a mailbox for a text, as SEARCH does. This module is for JMAP, which has no selected mailbox on
-//! which it could run SEARCH.
+//! Searches a mailbox for a text, as SEARCH does. JMAP uses this module, because SEARCH needs a selected
+//! mailbox and JMAP has none.
 
 use sterna_storage::mailstore::Snapshot;
 use sterna_storage::types::{MailboxKey, UidSet};

@@ -1,5 +1,5 @@
 //! The threading algorithms of RFC 5256, and the algorithm REFS. They work on hashes instead of strings.
-//! Nothing here is recursive, because a single thread can be as deep as the mailbox has messages.
+//! Nothing here is recursive, because all messages of a mailbox may form a single chain of replies.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -1,5 +1,5 @@
-//! Parses the arguments of APPEND and REPLACE before each message literal (RFC 9051 §9 `append`, RFC 3502, RFC 4469,
-//! RFC 6855, RFC 8508), so that the messages can be streamed instead of buffered with the command.
+//! Parses the arguments of APPEND and REPLACE before each message literal (RFC 9051 §9 `append`, RFC 3502,
+//! RFC 4469, RFC 6855, RFC 8508), so that the messages can be streamed instead of buffered with the command.
 
 use super::command::{AppendArguments, AppendOptions, LiteralForm, Replaced};
 use super::cursor::{Cursor, Parse, SyntaxError};

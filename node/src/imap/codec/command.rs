@@ -341,7 +341,7 @@ pub enum NotifyMailboxes {
     Named(Vec<RawName>),
 }
 
-/// The events of a mailbox of which a client wants to be notified.
+/// The mailbox events for which a client wants notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Events {
     /// `MessageNew` and `MessageExpunge`, which are always named together.

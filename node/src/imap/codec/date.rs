@@ -108,7 +108,7 @@ mod tests {
             let instant = Timestamp::from_secs(seconds);
             let mut out = Vec::new();
             write_date_time(&mut out, instant);
-            prop_assert_eq!(Cursor::new(&out).date_time().expect("own text"), instant);
+            prop_assert_eq!(Cursor::new(&out).date_time().expect("written dates parse"), instant);
         }
     }
 }

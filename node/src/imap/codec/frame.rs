@@ -168,7 +168,7 @@ mod tests {
 
     const BOUND: usize = 65_536;
 
-    /// Takes frames as the driver does, until more input is needed.
+    /// Feeds `pieces` to the framer as the driver does. Returns a description of each frame.
     fn frames(pieces: &[&[u8]]) -> Vec<String> {
         let (mut buffer, mut seen, mut framer) = (Vec::new(), Vec::new(), Framer::default());
         for piece in pieces {

@@ -30,7 +30,7 @@ pub struct NameError;
 /// Decodes a name from the client.
 pub fn decode(octets: &[u8], encoding: NameEncoding) -> Result<String, NameError> {
     let text = std::str::from_utf8(octets).map_err(|_| NameError)?;
-    // Also accepts UTF-8 from clients that have not enabled IMAP4rev2.
+    // A name with non-ASCII characters is read as UTF-8, even if the client has not enabled UTF-8.
     match encoding {
         NameEncoding::ModifiedUtf7 if text.is_ascii() && text.contains('&') => decode_utf7(text),
         _ => Ok(text.to_owned()),

@@ -43,8 +43,8 @@ pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
     Ok(String::from_utf8_lossy(octets).into_owned())
 }
 
-/// Parses an APPEND or REPLACE whose message literal starts at the end of `line`. Returns its tag and arguments; the
-/// arguments are `None` if the literal is the mailbox name. Returns `None` for other commands.
+/// Parses an APPEND or REPLACE up to a literal that starts at the end of `line`. Returns the tag and the
+/// arguments; the arguments are `None` if the literal is the mailbox name. Returns `None` for other commands.
 pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
     let mut cursor = Cursor::new(line);
     let tag = tag(&mut cursor).ok()?;

@@ -49,7 +49,7 @@ function settings(account, session) {
     h('div', { class: 'fields' },
       field(t('Name'), h('input', { name: 'name', value: account.name })),
       field(t('Quota'), h('input', { name: 'quota', value: quota(), placeholder: t('none') })),
-      session.role.server && field(t('Recipients elsewhere within a day'), h('input', { name: 'recipients', inputmode: 'numeric', value: account.recipients_per_day ?? '', placeholder: t('As the server') }))),
+      session.role.server && field(t('External recipients per day'), h('input', { name: 'recipients', inputmode: 'numeric', value: account.recipients_per_day ?? '', placeholder: t('Server default') }))),
     field(t('Forward mail to'), h('textarea', { name: 'forward', rows: 2, value: account.forward.join('\n') }), t('One address on each line')),
     checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', account.keep_copy),
   ];
@@ -67,7 +67,7 @@ function settings(account, session) {
 function roleCard(address, role, session) {
   const content = [
     session.role.server && checkbox(t('Administers the whole server'), 'server', role.server),
-    field(t('Administers these domains'), h('input', { name: 'domains', value: role.domains.join(' '), placeholder: t('none') }), t('Names with spaces between them')),
+    field(t('Administers these domains'), h('input', { name: 'domains', value: role.domains.join(' '), placeholder: t('none') }), t('Separate names with spaces')),
     session.role.mail_access && checkbox(t('May set passwords and forwarding of others, and so read their mail'), 'mail_access', role.mail_access),
   ];
   const submit = async (given) => {
@@ -85,7 +85,7 @@ function setPassword(address) {
     changed(t('The password is changed. Other logins have ended.'), await patch(path(['accounts', address]), { password: secret }));
     if (!password) showSecret(address, t('This is the password. It is not shown again.'), secret);
   };
-  dialog({ title: t('Set a password'), content: field(t('New password'), input, t('Empty: a random one')), submit, label: t('Save') });
+  dialog({ title: t('Set a password'), content: field(t('New password'), input, t('Leave empty for a random password')), submit, label: t('Save') });
 }
 
 function deleteAccount({ address, messages, used_octets: used }) {

@@ -50,7 +50,7 @@ function create(domain, done) {
     field(t('Address'), h('input', { name: 'address', required: true, placeholder: `ann@${domain ?? 'example.org'}`, autocapitalize: 'none' })),
     field(t('Name'), h('input', { name: 'name' })),
     h('div', { class: 'fields' },
-      field(t('Password'), h('input', { name: 'password', type: 'password', autocomplete: 'new-password' }), t('Empty: a random one')),
+      field(t('Password'), h('input', { name: 'password', type: 'password', autocomplete: 'new-password' }), t('Leave empty for a random password')),
       field(t('Quota'), h('input', { name: 'quota', placeholder: '5 GB' }), t('Empty: no limit'))),
   ];
   const submit = async ({ address, name, password, quota }) => {

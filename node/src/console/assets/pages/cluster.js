@@ -16,7 +16,7 @@ export async function show() {
     return [head(t('Cluster')), card(undefined, h('div', { class: 'empty' }, t('This is a single server. docs/cluster.md describes how to turn it into a cluster.')))];
   }
   const nodes = [
-    [t('Node'), (node) => [`${node.id}`, node.id === cluster.node && h('span', { class: 'sub' }, t('answers this page'))]],
+    [t('Node'), (node) => [`${node.id}`, node.id === cluster.node && h('span', { class: 'sub' }, t('serves this page'))]],
     [t('Address'), (node) => h('span', { class: 'code break' }, node.address)],
     [t('State'), state],
     [t('Region'), (node) => node.region ?? ''],
@@ -41,7 +41,7 @@ export async function show() {
 
 function leader(group) {
   if (group.leader !== null) return t('Node {id}', { id: group.leader });
-  // A node that is no member of the group does not know its leader.
+  // A node that is not a member of the group does not know the group's leader.
   return group.role === 'new' ? h('span', { class: 'muted' }, t('Unknown')) : badge(t('none'), 'bad');
 }
 

@@ -1,4 +1,4 @@
-// The stored result of the daily checks, in which findings can be accepted.
+// The stored result of the daily checks. An administrator can accept findings here.
 
 import { get, path, post, remove, work } from '../api.js';
 import { fill, h } from '../dom.js';

@@ -51,7 +51,7 @@ function dns(records) {
   const notes = {
     A: address,
     AAAA: address,
-    PTR: t('Set by the provider of the address; the name must lead back to the address'),
+    PTR: t('Set by the provider of the address; the name must resolve back to the address'),
     CAA: t('Other authorities then cannot issue for this name, its aliases and names below it'),
     TLSA: t('Only with DNSSEC, and if all nodes have this key and keep it on renewal'),
   };
@@ -68,7 +68,7 @@ function dns(records) {
 
 function settings(domain, session) {
   const input = (name, value, more = {}) => h('input', { name, value: value ?? '', ...more });
-  const usual = ['', t('As the server')];
+  const usual = ['', t('Server default')];
   const fate = [usual, ['accept', t('Accept')], ['junk', t('Junk')], ['refuse', t('Refuse')]];
   const content = [
     session.role.server && checkbox(t('Accepts mail and logins'), 'enabled', domain.enabled),
@@ -78,7 +78,7 @@ function settings(domain, session) {
       field(t('Mail to postmaster goes to'), input('contact', domain.contact)),
       session.role.server && field(t('Quota'), input('quota', domain.quota_octets && size(domain.quota_octets), { placeholder: t('none') }), t('For all accounts together')),
       field(t('Aliases that each user may create'), input('personal_aliases', domain.personal_aliases, { type: 'number', min: 0, max: 200, required: true })),
-      field(t('Spam score for Junk'), input('junk_score', domain.junk_score, { inputmode: 'decimal', placeholder: t('As the server') })),
+      field(t('Spam score for Junk'), input('junk_score', domain.junk_score, { inputmode: 'decimal', placeholder: t('Server default') })),
       field(t('Mail that fails DMARC'), choice('dmarc_fail', fate, domain.dmarc_fail ?? '')),
       field(t('Forged mail of this domain'), choice('own_domain_unauthenticated', fate, domain.own_domain_unauthenticated ?? '')),
       field(t('Senders on a block list'), choice('listed_clients', [usual, ['ignore', t('Ignore')], ['score', t('Score')], ['refuse', t('Refuse')]], domain.listed_clients ?? '')),
@@ -121,7 +121,7 @@ function keys(domain) {
   });
   const drop = (key) => confirm({
     title: t('Delete the key {name}?', { name: key.selector }),
-    text: t('Mail on its way that was signed with it may count as forged.'),
+    text: t('Mail in transit that was signed with this key may be treated as forged.'),
     label: t('Delete'),
     submit: async () => again(await remove(path(['domains', domain.name, 'dkim', key.selector]))),
   });
@@ -134,7 +134,7 @@ function keys(domain) {
   return element;
 }
 
-/** Further names of the domain. */
+/** A card with the domain's alias domains. */
 function names(domain, session) {
   const list = () => pages({
     load: async (after) => {

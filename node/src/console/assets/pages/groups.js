@@ -26,10 +26,10 @@ function settings(group) {
   const senders = [['anyone', t('Everybody')], ['domain', t('Addresses of the domain')], ['members', t('Members')], ['named', t('Only these')]];
   const content = [
     field(t('Name'), h('input', { name: 'name', value: group.name })),
-    field(t('Owners'), lines('owners', group.owners), t('They change the group and get the reports on mail that fails')),
-    field(t('Who may write to it'), choice('senders', senders, group.senders)),
+    field(t('Owners'), lines('owners', group.owners), t('Owners manage the group and receive its bounces')),
+    field(t('Who may send to the group'), choice('senders', senders, group.senders)),
     field(t('Further senders'), lines('named_senders', group.named_senders), t('One address on each line')),
-    field(t('Who may send as it'), choice('send_as', [['none', t('Nobody')], ['owners', t('Owners')], ['members', t('Members')]], group.send_as)),
+    field(t('Who may send as the group'), choice('send_as', [['none', t('Nobody')], ['owners', t('Owners')], ['members', t('Members')]], group.send_as)),
   ];
   const submit = async (given) => {
     const change = { ...given, owners: addresses(given.owners), named_senders: addresses(given.named_senders) };

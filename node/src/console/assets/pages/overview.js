@@ -34,11 +34,11 @@ function tiles(counts, bodies, cluster) {
     h('span', { class: 'label' }, label), h('span', { class: 'value' }, value), h('span', { class: 'small muted break' }, below));
   const members = cluster?.nodes.filter((node) => node.state !== 'removed') ?? [];
   const answering = members.filter((node) => node.answers !== false).length;
-  const waiting = counts.oldest ? t('oldest {age}', { age: ago(counts.oldest) }) : t('nothing waits');
+  const waiting = counts.oldest ? t('oldest {age}', { age: ago(counts.oldest) }) : t('no messages waiting');
   return h('div', { class: 'tiles' },
     tile(t('Queue'), number(counts.entries), waiting, '#/queue'),
     tile(t('On hold'), number(counts.held), t('until an administrator releases them'), '#/queue?state=held'),
-    tile(t('Message bodies'), bodies.away ? badge(t('Unavailable'), 'bad') : badge(t('Available'), 'good'), t('{size} wait to be packed', { size: size(bodies.staged_octets) })),
+    tile(t('Message bodies'), bodies.away ? badge(t('Unavailable'), 'bad') : badge(t('Available'), 'good'), t('{size} waiting to be packed', { size: size(bodies.staged_octets) })),
     cluster
       ? tile(t('Nodes'), `${answering} / ${members.length}`, cluster.warning ?? t('can be reached'), '#/cluster')
       : tile(t('Nodes'), '1', t('a single server')));

@@ -6,7 +6,7 @@ import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
 import { attempt, badge, button, card, confirm, notice, pages, table } from '../ui.js';
 
-/** Cards for the answers of `/cluster` and `/region`; none if no node states a region. */
+/** Cards for the responses of `/cluster` and `/region`; empty if no node has a region. */
 export function regions(cluster, { region: own, primary_region: primary, backup }) {
   const nodes = cluster.nodes.filter((node) => node.state !== 'removed' && node.region);
   const names = [...new Set([primary, ...nodes.map((node) => node.region).sort()])].filter(Boolean);
@@ -17,7 +17,7 @@ export function regions(cluster, { region: own, primary_region: primary, backup 
     return badge(t('{count} of {all} reachable', { count, all }), count === all ? 'good' : count ? 'warn' : 'bad');
   };
   const columns = [
-    [t('Region'), (name) => [name, name === own && h('span', { class: 'sub' }, t('answers this page'))]],
+    [t('Region'), (name) => [name, name === own && h('span', { class: 'sub' }, t('serves this page'))]],
     [t('Kind'), (name) => (name === primary ? t('Primary region') : t('Backup region'))],
     [t('Nodes'), (name) => within(name).map(({ id }) => t('Node {id}', { id })).join(', ')],
     [t('State'), reachable],
@@ -32,9 +32,9 @@ function state(backup) {
   const { bodies, messages } = backup;
   return card(t('This backup node'), h('dl', { class: 'facts body' },
     fact(t('Primary region'), backup.primary_available ? badge(t('Reachable'), 'good') : badge(t('Unreachable'), 'bad')),
-    fact(t('Directory was current'), age(backup.directory_age_seconds)),
-    backup.is_standby && fact(t('Copy of metadata was complete'), age(backup.copy_age_seconds)),
-    bodies && fact(t('Copy of bodies was complete'), [age(bodies.age_seconds), bodies.problem && h('p', { class: 'message bad' }, bodies.problem)]),
+    fact(t('Directory last current'), age(backup.directory_age_seconds)),
+    backup.is_standby && fact(t('Metadata copy last complete'), age(backup.copy_age_seconds)),
+    bodies && fact(t('Body copy last complete'), [age(bodies.age_seconds), bodies.problem && h('p', { class: 'message bad' }, bodies.problem)]),
     bodies && fact(t('Objects to copy'), number(bodies.waiting_objects)),
     fact(t('Held messages'), number(messages.entries))));
 }
