@@ -74,8 +74,8 @@ pub const IMAP_APPEND_MESSAGES: usize = 1_000;
 pub const IMAP_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum criteria of one SORT. This is more than the number of distinct sort keys.
 pub const IMAP_SORT_CRITERIA: usize = 16;
-/// From this number of messages on, SORT and THREAD compute their result on a thread of its own, so that they do
-/// not delay other sessions.
+/// With at least this many messages, SORT and THREAD compute their result on a separate thread, so that they
+/// do not delay other sessions.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
 /// Size of a node's cache of columns (the values by which SEARCH, SORT and THREAD compare messages), in
 /// octets.
@@ -123,16 +123,16 @@ pub const IMAP_BATCH_MESSAGES: usize = 256;
 /// Octets of summaries that one FETCH holds at a time.
 pub const IMAP_BATCH_OCTETS: usize = 1 << 20;
 /// Octets of bodies that one FETCH or SEARCH of several messages reads ahead, from the node's memory budget.
-/// When the budget is short, bodies are read one by one.
+/// When the budget runs low, bodies are read one by one.
 pub const IMAP_READ_AHEAD_OCTETS: usize = 512 * 1024;
-/// Maximum gap between two requested UIDs that are read as one range.
+/// Two requested UIDs are read in one range if the gap between them is at most this large.
 pub const IMAP_RANGE_GAP: u32 = 8;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const IMAP_HEADER_OCTETS: u64 = 1 << 20;
 /// Maximum decoded part that BINARY holds in memory, in octets. Larger parts are decoded twice, the first
 /// time to get their size.
 pub const IMAP_BINARY_OCTETS: u64 = 1 << 20;
-/// Time limit for logging in, from the first octet to the last.
+/// Default time limit for logging in, counted from the start of the connection.
 pub const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for one command, from its first octet to its last, without literals.
 pub const IMAP_COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
@@ -172,7 +172,7 @@ pub const IMAP_LIST_STEPS: usize = 1 << 20;
 /// latest.
 pub const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
 
-// --- Orders of certificates ---
+// --- Certificate orders ---
 
 /// Timeout for a request to the certificate authority.
 pub const ACME_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -181,10 +181,10 @@ pub const ACME_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const ACME_RESPONSE_OCTETS: usize = 1 << 20;
 /// Timeout for a request to an OpenTelemetry collector.
 pub const OTLP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum response of the collector, in octets. The response states how many spans the collector has
-/// refused, and why.
+/// Maximum size of a response from the collector, in octets. The response states how many spans the collector
+/// has refused, and why.
 pub const OTLP_RESPONSE_OCTETS: usize = 64 << 10;
-/// How long a server that shuts down may take to send its last spans.
+/// Timeout for sending the remaining spans at shutdown.
 pub const OTLP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the authority may take to check the names, and then to issue the certificate.
 pub const ACME_VALIDATION_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -214,9 +214,9 @@ pub const HTTP_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 
 // --- Admin API ---
 
-/// Maximum body of an admin request, in octets: enough for the longest alias, with a margin.
+/// Maximum size of an admin request's body, in octets: enough for the longest alias, with a margin.
 pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;
-/// Maximum header section of an admin request, in octets.
+/// Maximum size of an admin request's header section, in octets.
 pub const ADMIN_HEADER_OCTETS: usize = 16 * 1024;
 /// Timeout for the header section of an admin request, and idle timeout of the connection.
 pub const ADMIN_HEADER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -236,7 +236,7 @@ pub const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
 /// Maximum size of a response that the command line reads, in octets. In a streamed response the limit
 /// applies to each line.
 pub const ADMIN_ANSWER_OCTETS: usize = 16 * 1024 * 1024;
-/// Maximum line of an import file, in octets: enough for an address, a name and a hash, with a margin.
+/// Maximum line length in an import file, in octets: enough for an address, a name and a hash, with a margin.
 pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 /// Maximum size of a file that an import reads as a whole, in octets. Such a file contains aliases, or a JSON
 /// array of accounts.
@@ -251,11 +251,11 @@ pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Domains or hosts in a page of stored findings. The findings of one domain or host may take 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
-/// Longest subject, check or note of an accepted finding.
+/// Maximum length of the subject, the check name or the note of an accepted finding, in octets.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
-/// Addresses of a network in `outbound.public_addresses` that are looked up in block lists.
+/// Maximum addresses that are looked up in block lists for each network in `outbound.public_addresses`.
 pub const DOCTOR_NETWORK_ADDRESSES: usize = 16;
-/// Longest file with a TSIG key.
+/// Maximum size of a TSIG key file, in octets.
 pub const TSIG_KEY_FILE_OCTETS: u64 = 64 * 1024;
 /// Number of accounts that an import processes between two progress lines.
 pub const IMPORT_PROGRESS_STEP: u64 = 10_000;
@@ -327,8 +327,8 @@ pub const UNDELETED_MESSAGES: usize = 5_000;
 
 // --- JMAP ---
 
-/// Maximum request of a JMAP client, in octets (`maxSizeRequest`). Bodies of drafts are part of it, but
-/// attachments are not.
+/// Maximum size of a JMAP request, in octets (`maxSizeRequest`). The bodies of drafts count towards this
+/// size, but attachments do not.
 pub const JMAP_REQUEST_OCTETS: usize = 10 << 20;
 /// Maximum method calls in a request. The mail program aerc sends one call for each folder.
 pub const JMAP_CALLS: usize = 64;
@@ -350,17 +350,17 @@ pub const JMAP_FILTER_TEXTS: usize = 16;
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
 /// Maximum total size of the responses to a request, in octets. Calls that exceed it fail.
 pub const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
-/// How long a request waits for memory from the node's budget, and for other requests of the same account to
-/// finish.
+/// How long a request waits for memory from the node's budget, for other requests of the same account to
+/// finish, and for the next piece of its HTTP body.
 pub const JMAP_WAIT: Duration = Duration::from_secs(30);
 /// Time limit for a request, from its header to the start of the response. A search in the text of a large
 /// account can take a good part of that time.
 pub const JMAP_REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Messages that are read from the store at the same time for one call.
 pub const JMAP_PARALLEL_READS: usize = 16;
-/// Messages that are added to the list of a mailbox at once.
+/// Batch size for adding messages to the cached message list of a mailbox.
 pub const JMAP_LIST_STEP: usize = 512;
-/// Size of a node's cache of message lists, in octets. Each message takes about 100 octets.
+/// Size of a node's cache of message lists, in octets. Each message takes 64 octets.
 pub const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
 /// Interval at which an event stream looks for changes that it was not notified of, and checks whether its
 /// account still exists.
@@ -404,10 +404,10 @@ pub const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
 pub const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 /// Maximum number of WebSockets of one account on one node.
 pub const JMAP_SOCKETS: usize = 32;
-/// Maximum message of a client on a WebSocket, in octets. This is less than over HTTP, because the buffer
-/// that receives the message is not counted in the node's budget.
+/// Maximum size of a client's message on a WebSocket, in octets. The limit is lower than over HTTP, because
+/// the buffer that receives the message is not counted in the node's budget.
 pub const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
-/// Maximum pieces of a file that `Blob/upload` puts together (`maxDataSources`).
+/// Maximum number of data sources that `Blob/upload` concatenates into one file (`maxDataSources`).
 pub const JMAP_DATA_SOURCES: usize = 64;
 /// Maximum nesting depth of files, such as attachments of attached messages.
 pub const JMAP_BLOB_LEVELS: usize = 8;
@@ -466,7 +466,7 @@ pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
 /// Maximum records of the directory that are read for one page of a search. A page can therefore be empty
 /// although more pages follow.
 pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
-/// Accounts for which the storage use is read at the same time.
+/// Number of accounts whose storage usage is read concurrently.
 pub const ADMIN_USAGE_PARALLEL: usize = 32;
 /// Maximum number of queued messages that a bulk action changes at the same time.
 pub const ADMIN_QUEUE_PARALLEL: usize = 32;
@@ -516,7 +516,7 @@ pub const CALL_HEADER_OCTETS: u32 = 4 * 1024;
 /// Maximum size of the handshake message, in octets. If the message is longer, all calls on that connection
 /// are rejected.
 pub const HELLO_OCTETS: usize = 4 * 1024;
-/// Characters of another node's error message that are passed on.
+/// An error message from another node is truncated to this many characters.
 pub const REFUSAL_CHARACTERS: usize = 500;
 /// Timeout for connecting to another node, handshake included.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -546,9 +546,9 @@ pub const PENDING_CONNECTIONS: usize = 256;
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a client may keep its connection after the response to its join request.
 pub const JOIN_LEAVE: Duration = Duration::from_secs(1);
-/// Maximum join request, in octets: a key, a token and an address.
+/// Maximum size of a join request, in octets. The request contains a key, a token and an address.
 pub const JOIN_REQUEST_OCTETS: usize = 8 * 1024;
-/// Maximum response to a join request, in octets: the addresses and keys of a thousand nodes.
+/// Maximum size of a join response, in octets: enough for the addresses and keys of a thousand nodes.
 pub const JOIN_OCTETS: usize = 512 * 1024;
 /// How often the leader compares the voters with `cluster.voters`.
 pub const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -564,8 +564,8 @@ pub const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// own server takes over the port.
 pub const FORMATION_GRACE: Duration = Duration::from_millis(500);
 /// How long two processes with the same node identity must both keep connecting before they count as
-/// duplicates. This is longer than the connection of a stopped node stays open, which is [`PING_INTERVAL`]
-/// plus [`PING_TIMEOUT`].
+/// duplicates. The connection of a stopped node stays open for up to [`PING_INTERVAL`] plus
+/// [`PING_TIMEOUT`], so this time must be longer.
 pub const DUPLICATE_GRACE: Duration = Duration::from_secs(10);
 /// How long a duplicate node identity is reported after it was last seen, and how often it is logged.
 pub const DUPLICATE_WARNING_TTL: Duration = Duration::from_secs(90);
@@ -607,8 +607,8 @@ pub const ROSTER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// of a running node's data folder is recognized as old once this time has passed, or once the node has
 /// stopped.
 pub const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
-/// Retry interval while a node that has started has not yet managed to compare its generation with the one in
-/// the bucket.
+/// Retry interval after startup, until the node has compared its generation with the generation that is
+/// stored in the bucket.
 pub const GENERATION_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping node waits for the bucket to store the generation of the node's data.
 pub const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -644,8 +644,9 @@ pub const GROUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a command that changed the directory waits until all nodes have applied the change.
 pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a node that is asked about a directory change waits for the change, before it answers that the
-/// change is not applied yet. This is less than [`PROPAGATION_TIMEOUT`], so that the answer arrives in time.
+/// How long a node waits for a directory change that another node has asked about. After this time, the node
+/// answers that it has not applied the change yet. This is less than [`PROPAGATION_TIMEOUT`], so that the
+/// answer arrives before that timeout.
 pub const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Maximum requests of other nodes that wait for a change at the same time. Each request takes a few hundred
 /// octets. Beyond this limit a node answers at once, without waiting for the change.
@@ -657,7 +658,7 @@ pub const TOKEN_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// How long an offline command waits for a Raft group with a single voter. The time covers an election and
 /// the replay of the group's log.
 pub const OFFLINE_GROUP_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a migration listens for heartbeats of servers that still run: three heartbeat intervals.
+/// How long a migration watches for heartbeats to detect running servers: three heartbeat intervals.
 pub const MIGRATION_HEARTBEAT_WAIT: Duration = Duration::from_secs(15);
 /// Messages that `sterna bodies recover` reads at once.
 pub const RECOVERY_READS: usize = 16;

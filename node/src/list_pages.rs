@@ -1,5 +1,5 @@
-//! The HTTPS pages by which members leave mailing lists, with one click in their mail program (RFC 8058) or with a
-//! button.
+//! The HTTPS pages on which members unsubscribe from mailing lists, either with one click in their mail
+//! program (RFC 8058) or with a button on the page.
 
 use axum::Router;
 use axum::extract::{Path, State};
@@ -33,7 +33,7 @@ async fn ask(State(directory): State<Directory>, Path(member): Path<(String, Str
     match find(&directory, &member).await {
         Ok(Some((list, address))) => page(
             StatusCode::OK,
-            &format!("Stop mail of {} to {address}?", list.address),
+            &format!("Unsubscribe {address} from {}?", list.address),
             "<form method=\"post\"><button>Unsubscribe</button></form>",
         ),
         other => not_found(other.err()),
@@ -50,7 +50,7 @@ async fn leave(State(directory): State<Directory>, Path(member): Path<(String, S
     match removed.await {
         Ok(Some((list, address))) => {
             tracing::info!(list = %list.address, member = %address, "member left a mailing list by its link");
-            page(StatusCode::OK, &format!("{address} gets no more mail of {}.", list.address), "")
+            page(StatusCode::OK, &format!("{address} is unsubscribed from {}.", list.address), "")
         }
         other => not_found(other.err()),
     }
@@ -70,10 +70,10 @@ async fn find(
 
 fn not_found(error: Option<sterna_storage::Error>) -> Response {
     match error {
-        None => page(StatusCode::NOT_FOUND, "This address gets no mail of this list.", ""),
+        None => page(StatusCode::NOT_FOUND, "This address is not subscribed to this list.", ""),
         Some(error) => {
             tracing::warn!(%error, "cannot look up the member of a mailing list");
-            page(StatusCode::SERVICE_UNAVAILABLE, "This does not work now. Try again later.", "")
+            page(StatusCode::SERVICE_UNAVAILABLE, "Temporarily unavailable. Try again later.", "")
         }
     }
 }

@@ -49,7 +49,7 @@ impl MailHostSource {
             }
         }
         if hosts.primary.is_empty() {
-            let text = "no node of the primary region states its name: run this there";
+            let text = "no host name is known for the primary region: run this on one of its nodes";
             return Err(Error::Invalid(text.into()));
         }
         Ok(hosts)

@@ -16,9 +16,9 @@ use crate::mail_hosts::{MailHostSource, MailHosts};
 /// The data from which the policies are built.
 #[derive(Clone)]
 pub struct PolicySource {
-    /// The domains.
+    /// Provides the MTA-STS mode of each domain.
     pub directory: Directory,
-    /// The mail servers.
+    /// Provides the host names that the policies list.
     pub hosts: MailHostSource,
 }
 

@@ -5,7 +5,8 @@
 //! lines that follow. `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins, and
 //! `@removal ok|fails` sets the result of the removal at QUIT. `@fill` appends this many `x` to the next
 //! line. `C:` is what the client sends, with Rust's escapes; `S:` is exactly what the server must send.
-//! `S: <TLS>` is the handshake, `S: <close>` the end of the connection.
+//! `S: <TLS>` is the handshake, `S: <close>` the end of the connection. `@gone` removes the message with this
+//! UID, as another client would.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -118,7 +119,7 @@ impl Player {
     fn flush(&mut self) {
         let output = self.output.split();
         let text = String::from_utf8(output.to_vec()).expect("transcripts are UTF-8");
-        assert!(text.is_empty() || text.ends_with("\r\n"), "a reply ends with a line end: {text:?}");
+        assert!(text.is_empty() || text.ends_with("\r\n"), "a reply must end with CR LF: {text:?}");
         self.seen.extend(text.split_terminator("\r\n").map(str::to_owned));
     }
 }
@@ -191,7 +192,7 @@ fn play(path: &Path) {
             fill = count.parse().expect("a count");
         } else if let Some(text) = line.strip_prefix("C:") {
             player.flush();
-            assert_eq!(player.seen.front(), None, "{place}: the server said more");
+            assert_eq!(player.seen.front(), None, "{place}: unexpected extra reply");
             let mut octets = unescaped(text.strip_prefix(' ').unwrap_or(text));
             octets.extend(std::iter::repeat_n(b'x', std::mem::take(&mut fill)));
             octets.extend_from_slice(b"\r\n");
@@ -203,11 +204,11 @@ fn play(path: &Path) {
         } else if let Some(instruction) = line.strip_prefix('@') {
             instruct(&mut player, instruction);
         } else {
-            assert!(line.is_empty() || line.starts_with('#'), "{place}: not a transcript's line");
+            assert!(line.is_empty() || line.starts_with('#'), "{place}: invalid transcript line");
         }
     }
     player.flush();
-    assert_eq!(player.seen.front(), None, "{}: the server said more", path.display());
+    assert_eq!(player.seen.front(), None, "{}: unexpected extra reply", path.display());
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Client {
             let line = self.line().await;
             match line.as_slice() {
                 b".\r\n" => return message,
-                b"" => panic!("closed within a message"),
+                b"" => panic!("the connection closed in the middle of a message"),
                 line => message.extend_from_slice(line.strip_prefix(b".").unwrap_or(line)),
             }
         }
@@ -211,7 +211,7 @@ async fn idle_timeout_is_silent_and_drain_sends_error() {
     let drained = tokio::spawn(async move { draining.shut_down(Duration::from_secs(60)).await });
     client.expect("-ERR [SYS/TEMP]").await;
     assert_eq!(client.line().await, b"");
-    assert!(drained.await.expect("no panic"), "all sessions end in time");
+    assert!(drained.await.expect("no panic"), "all sessions must end before the timeout");
 }
 
 #[tokio::test]
@@ -257,7 +257,7 @@ async fn account_change_ends_open_session() {
     };
     server.directory.update_account(server.account.id, disable).await.expect("updated");
     client.expect("-ERR [AUTH]").await;
-    assert_eq!(client.line().await, b"", "the connection is closed without a further command");
+    assert_eq!(client.line().await, b"", "the server must close the connection by itself");
     let enable = |account: &mut Account| {
         account.enabled = true;
         Ok(())

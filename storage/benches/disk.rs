@@ -6,7 +6,7 @@
 //! journal is not included.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
-#![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -4,7 +4,7 @@
 //! `-- memory 10` does the same for ten million messages.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
-#![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
 
 use std::time::{Duration, Instant};
 

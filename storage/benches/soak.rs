@@ -5,7 +5,7 @@
 //! as fast as the machine allows, and reads a range of 1,000 keys now and then. Prints a line each minute.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
-#![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 //! ten seconds.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
-#![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use sterna_storage::kv::{Database, LocalConfig, LocalEngine, Transaction};
 
 /// A tenth of the size of a typical message.
 const BODY_OCTETS: usize = 2_048;
-/// A tenth of the usual size.
+/// A tenth of the usual size of a log file.
 const LOG_FILE_OCTETS: u64 = (32 << 20) / 10;
 /// Number of bodies per transaction while the store is being filled.
 const BATCH: u64 = 1_000;

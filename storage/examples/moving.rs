@@ -3,7 +3,7 @@
 //! pairs, which average 120 octets.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
-#![allow(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;

@@ -10,9 +10,9 @@ pub struct ImapConfig {
     pub trusted_networks: Vec<Network>,
     /// Largest message that APPEND accepts, in octets (`APPENDLIMIT`, RFC 7889).
     pub append_limit_octets: u64,
-    /// Time allowed until login, in seconds.
+    /// Time limit for logging in, in seconds.
     pub login_timeout_s: u64,
-    /// Idle timeout after login, in seconds; at least 1,800 (RFC 9051 §5.4).
+    /// Idle timeout after login, in seconds. RFC 9051 §5.4 requires at least 1,800.
     pub idle_timeout_s: u64,
     /// Interval of `* OK Still here` during IDLE when there is nothing else to send, in seconds.
     pub idle_notice_s: u64,

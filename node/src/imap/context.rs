@@ -34,9 +34,9 @@ pub struct ImapContext {
     /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
     /// moves.
     pub teacher: Option<Teacher>,
-    /// Which messages were not reported to any IMAP4rev1 session yet.
+    /// Tracks which messages have not yet been reported as `\Recent` to an IMAP4rev1 session.
     pub recent: RecentMarks,
-    /// Values of messages for SEARCH, SORT and THREAD.
+    /// Cache of the values by which SEARCH, SORT and THREAD compare messages.
     pub columns: ColumnCache,
 }
 

@@ -13,8 +13,8 @@ use super::context::ImapContext;
 use super::driver::Output;
 use super::session::Session;
 
-/// Runs `EXAMINE INBOX` for the oldest account and discards the responses. This changes nothing, and is neither logged
-/// nor counted as a login. Returns whether the mailbox was opened.
+/// Runs `EXAMINE INBOX` for the oldest account and discards the responses. This changes nothing, and is
+/// neither logged nor counted as a login. Returns whether the mailbox was opened.
 pub async fn warm_up(context: &ImapContext) -> bool {
     let accounts = context.directory.accounts_by_id(None, 1).await;
     let Some(account) = accounts.ok().and_then(|mut accounts| accounts.pop()) else { return false };

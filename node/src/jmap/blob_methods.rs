@@ -77,8 +77,8 @@ pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
 /// Sorts the objects so that each one comes after the objects that it refers to (RFC 8620 §5.3).
 fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
     let mut sorted = Vec::with_capacity(left.len());
-    // A depth-first search. A stack entry with a value is an object that is output once the objects that it
-    // refers to have been output.
+    // A depth-first search. A stack entry without a value has not been visited yet. An entry with a value
+    // waits on the stack until all objects that it refers to have been output.
     let mut stack: Vec<(String, Option<Value>)> =
         left.keys().rev().map(|name| (name.clone(), None)).collect();
     while let Some((name, visited)) = stack.pop() {
@@ -100,7 +100,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
     let Upload { data, media_type } =
         serde_json::from_value(object).map_err(|error| invalid(&error.to_string()))?;
     if data.len() > limits::JMAP_DATA_SOURCES {
-        return Err(SetError::new("tooLarge", "more sources than maxDataSources"));
+        return Err(SetError::new("tooLarge", "the number of sources exceeds maxDataSources"));
     }
     let context = request.context;
     let mut writer = context.mail.bodies.writer(request.account.domain);
@@ -116,14 +116,14 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
                 };
                 let part = load(request, &id, (offset, length), true).await?.ok_or_else(missing)?;
                 if part.is_truncated {
-                    return Err(invalid("the range ends behind the file"));
+                    return Err(invalid("the range extends beyond the end of the file"));
                 }
                 part.octets
             }
-            _ => return Err(invalid("a source has either data:asText, data:asBase64 or blobId")),
+            _ => return Err(invalid("a source needs one of data:asText, data:asBase64, blobId")),
         };
         if writer.size() + octets.len() as u64 > context.message_octets() {
-            return Err(SetError::new("tooLarge", "larger than maxSizeBlobSet"));
+            return Err(SetError::new("tooLarge", "the file is larger than maxSizeBlobSet"));
         }
         writer.write(&octets).await?;
     }
@@ -212,7 +212,7 @@ pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     Ok(json!({"accountId": ids::account(request.id()), "list": list, "notFound": not_found}))
 }
 
-/// Returns the requested forms of the selected octets.
+/// Returns the requested properties of the selected octets: text, base64 and digests.
 fn describe(octets: &[u8], get: &GetArguments) -> Value {
     let (mut object, text) = (json!({}), std::str::from_utf8(octets).ok());
     if get.wants("data") || get.wants("data:asText") {

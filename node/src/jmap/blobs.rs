@@ -3,9 +3,9 @@
 //!
 //! | file | identifier |
 //! | --- | --- |
-//! | message | `B` and the digits of its Email |
-//! | upload | `U`, mailbox and UID under which the store retains it |
-//! | part of a message | that of the message, `_` and the part's number, repeatedly for attached messages |
+//! | message | `B`, then the digits of its Email id |
+//! | upload | `U`, then the mailbox id and the UID under which the store retains the upload |
+//! | part of a message | the message's identifier, then `_` and a part number for each level of nesting |
 
 use std::collections::HashMap;
 use std::fmt;
@@ -90,7 +90,7 @@ impl FromStr for BlobId {
 
 /// A file that can be read.
 pub(super) enum Blob {
-    /// A range of a stored message, to be decoded.
+    /// A range of a stored message, with the decoder for its transfer encoding.
     Stored { reader: MessageReader, range: std::ops::Range<u64>, decoder: Decoder },
     /// A file in memory.
     Loaded { octets: Bytes, held: Reservation },

@@ -1,4 +1,5 @@
-//! Body parts of a message as clients show them: the text in one or two forms, and the attachments (RFC 8621 §4.1.4).
+//! Sorts the body parts of a message into the lists that clients show: plain text, HTML and attachments
+//! (RFC 8621 §4.1.4).
 
 use std::collections::HashMap;
 
@@ -18,7 +19,7 @@ pub(super) struct BodyLists {
     pub(super) attachments: Vec<usize>,
 }
 
-/// The multipart that encloses some parts.
+/// The context that an enclosing multipart passes to its subparts.
 #[derive(Clone, Copy)]
 struct Surroundings<'s> {
     subtype: &'s str,
@@ -156,7 +157,7 @@ impl PartProperties {
                 None if USUAL.contains(&&*property) || ["headers", "subParts"].contains(&&*property) => {
                     names.push(property);
                 }
-                None => return Err(MethodError::invalid(format!("{property} is no property of body parts"))),
+                None => return Err(MethodError::invalid(format!("{property} is not a body part property"))),
             }
         }
         Ok(Self { names, headers })
@@ -168,7 +169,7 @@ impl PartProperties {
     }
 }
 
-/// Writes body parts of one message.
+/// Converts the body parts of one message to JSON.
 pub(super) struct PartWriter<'m> {
     pub(super) structure: &'m Structure<'m>,
     pub(super) properties: &'m PartProperties,
@@ -179,12 +180,12 @@ pub(super) struct PartWriter<'m> {
 }
 
 impl PartWriter<'_> {
-    /// Writes the parts of a list.
+    /// Returns the parts with these indexes as a JSON array, without their subparts.
     pub(super) fn list(&self, parts: &[usize]) -> Value {
         parts.iter().map(|index| self.part(*index, false)).collect()
     }
 
-    /// Writes a part, including its subparts if `is_tree` is set.
+    /// Returns a part as a JSON object, including its subparts if `is_tree` is set.
     pub(super) fn part(&self, index: usize, is_tree: bool) -> Value {
         let part = &self.structure.parts()[index];
         let is_multipart = part.kind == Kind::Multipart;

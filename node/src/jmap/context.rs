@@ -24,7 +24,7 @@ pub struct JmapContext {
     pub(super) host_name: String,
     /// Maximum recipients of a message.
     pub(super) recipients: usize,
-    /// Lists of the messages of mailboxes.
+    /// Cache of the message list of each mailbox.
     pub(super) lists: MessageLists,
     /// Verifies push subscriptions; `None` if push is turned off.
     pub(super) push: Option<PushClient>,

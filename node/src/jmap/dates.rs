@@ -8,7 +8,7 @@ pub(super) fn utc(time: Timestamp) -> String {
     format!("{}Z", local(time))
 }
 
-/// Writes a `Date` with its zone, in minutes east of UTC.
+/// Writes a `Date` in the time zone that is `minutes` east of UTC.
 pub(super) fn with_zone(time: Timestamp, minutes: i32) -> String {
     if minutes == 0 {
         return utc(time);

@@ -1,4 +1,4 @@
-//! Calls the methods by their names.
+//! Dispatches each method call by its name.
 
 use serde_json::Value;
 

@@ -52,7 +52,7 @@ impl<'c> EmailBuilder<'c> {
         Self { blobs, max_octets, held: Vec::new(), octets: 0, values: Map::new() }
     }
 
-    /// Returns the message. `host` is the domain of a new Message-ID.
+    /// Builds the message. `host` is the domain for the Message-ID, if one has to be generated.
     pub(super) async fn build(
         mut self,
         mut email: Map<String, Value>,
@@ -106,7 +106,7 @@ impl<'c> EmailBuilder<'c> {
         let (structure, text, html, attachments) = (next(), next(), next(), next());
         if let Some(structure) = structure {
             if text.is_some() || html.is_some() || attachments.is_some() {
-                return Err(SetError::invalid(["bodyStructure"], "there is a structure and lists of parts"));
+                return Err(SetError::invalid(["bodyStructure"], "cannot be combined with lists of parts"));
             }
             return self.part(structure, None, 0).await;
         }
@@ -151,7 +151,7 @@ impl<'c> EmailBuilder<'c> {
     ) -> Result<MimePart<'static>, SetError> {
         let Value::Object(mut part) = part else { return Err(invalid("bodyStructure")) };
         if level > PART_LEVELS {
-            return Err(SetError::invalid(["bodyStructure"], "too many levels"));
+            return Err(SetError::invalid(["bodyStructure"], "parts are nested too deeply"));
         }
         let mut take = |name: &str| match part.remove(name) {
             Some(Value::String(text)) => Some(clean(&text)),

@@ -25,7 +25,7 @@ struct Arguments {
     max_changes: Option<u64>,
 }
 
-/// Changes of Emails.
+/// The Emails that were created, updated or destroyed since a given state.
 #[derive(Debug, Default)]
 pub(super) struct EmailChanges {
     pub(super) created: Vec<EmailId>,
@@ -45,8 +45,8 @@ struct ChangedMessage {
     is_known: bool,
 }
 
-/// Returns the Email of a changed message; `None` if the message was added and purged without the client ever
-/// having seen it.
+/// Returns the Email id of a changed message. Returns `None` if the message was added and purged before the
+/// client saw it.
 async fn identify(
     store: &MailStore,
     account: AccountId,

@@ -66,34 +66,34 @@ impl Filter {
             compiled.condition = compiled.compile(filter, folders)?;
         }
         if compiled.texts.len() > limits::JMAP_FILTER_TEXTS {
-            return Err(unsupported("too many texts"));
+            return Err(unsupported("too many search terms"));
         }
         Ok(compiled)
     }
 
     /// Compiles a filter recursively. The JSON parser limits the depth.
     fn compile(&mut self, filter: &Value, folders: &Folders) -> MethodResult<Condition> {
-        let Value::Object(filter) = filter else { return Err(unsupported("a condition is no object")) };
+        let Value::Object(filter) = filter else { return Err(unsupported("a condition is not an object")) };
         self.conditions += 1;
         if self.conditions > limits::JMAP_FILTER_CONDITIONS {
             return Err(unsupported("too many conditions"));
         }
         let Some(operator) = filter.get("operator") else { return self.condition(filter, folders) };
         let list = filter.get("conditions").and_then(Value::as_array);
-        let list = list.ok_or_else(|| unsupported("an operator without conditions"))?;
+        let list = list.ok_or_else(|| unsupported("an operator has no conditions"))?;
         let list = list.iter().map(|one| self.compile(one, folders)).collect::<MethodResult<_>>()?;
         match operator.as_str() {
             Some("AND") => Ok(Condition::All(list)),
             Some("OR") => Ok(Condition::Any(list)),
             Some("NOT") => Ok(Condition::None(list)),
-            _ => Err(unsupported("an unknown operator")),
+            _ => Err(unsupported("unknown operator")),
         }
     }
 
     fn condition(&mut self, filter: &Map<String, Value>, folders: &Folders) -> MethodResult<Condition> {
         let mut all = Vec::new();
         for (name, value) in filter {
-            let wrong = || unsupported(format!("{name} has a wrong value"));
+            let wrong = || unsupported(format!("{name} has an invalid value"));
             let text = || value.as_str().ok_or_else(wrong);
             let number = || value.as_u64().ok_or_else(wrong);
             let time = || dates::parse(text()?).map(|time| time.as_millis()).ok_or_else(wrong);
@@ -130,7 +130,7 @@ impl Filter {
                     };
                     self.one_text(TextScope::Field(field.to_ascii_lowercase()), text.to_owned())
                 }
-                _ => return Err(unsupported(format!("there is no condition {name}"))),
+                _ => return Err(unsupported(format!("unknown condition {name}"))),
             });
         }
         Ok(Condition::All(all))
@@ -146,7 +146,7 @@ impl Filter {
         Condition::Text(self.texts.len() - 1)
     }
 
-    /// Returns the texts to mark in search results.
+    /// Returns the search terms, which snippets highlight.
     pub(super) fn texts(&self) -> &[(TextScope, String)] {
         &self.texts
     }
@@ -216,7 +216,7 @@ impl Filter {
     }
 }
 
-/// Returns which of the rows contain a text.
+/// Searches the rows at the positions `wanted`, and returns the positions of the rows that contain `text`.
 async fn search(
     request: &Request<'_>,
     rows: &EmailRows,
@@ -243,11 +243,11 @@ async fn search(
     Ok(wanted.iter().filter(is_found).copied().collect())
 }
 
-/// What is known about the Emails so far.
+/// The data against which conditions are evaluated.
 struct KnownData<'r> {
     rows: &'r EmailRows,
     threads: HashMap<ThreadId, Vec<usize>>,
-    /// For each text, the rows that contain it.
+    /// For each search term, the rows that contain it; `None` until the text search has run.
     texts: Option<Vec<HashSet<usize>>>,
 }
 

@@ -73,7 +73,7 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
     let mailboxes = mailboxes(request, folders, Some(&email.mailbox_ids))?;
     let flags = match email.keywords.filter(|value| !value.is_null()) {
         Some(value) => {
-            keywords::from_value(&value).ok_or_else(|| SetError::invalid(["keywords"], "one is not valid"))?
+            keywords::from_value(&value).ok_or_else(|| SetError::invalid(["keywords"], "invalid keyword"))?
         }
         None => Flags::default(),
     };

@@ -1,5 +1,5 @@
-//! Properties of an Email that come from the message itself: header fields, body parts and their text (RFC 8621 §4.1.2 to
-//! §4.1.4). Reads the message only if the stored summary lacks what was requested.
+//! Properties of an Email that come from the message itself: header fields, body parts and their text
+//! (RFC 8621 §4.1.2 to §4.1.4). The message is read only if the stored summary lacks a requested property.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -93,7 +93,7 @@ impl EmailProperties {
             } else if let Some(header) = HeaderProperty::parse(&property)? {
                 headers.push(header);
             } else {
-                return Err(MethodError::invalid(format!("{property} is no property of an Email")));
+                return Err(MethodError::invalid(format!("{property} is not an Email property")));
             }
         }
         let values = ValueOptions {
@@ -106,7 +106,7 @@ impl EmailProperties {
         Ok(Self { metadata, content, headers, parts, values })
     }
 
-    /// Returns whether anything but metadata was requested.
+    /// Returns whether the summary is needed, which is the case for content, header fields and `threadId`.
     pub(super) fn needs_summary(&self) -> bool {
         !self.content.is_empty()
             || !self.headers.is_empty()
@@ -132,7 +132,7 @@ impl EmailProperties {
 
 /// Octets of a message.
 pub(super) enum MessageOctets<'m> {
-    /// A stored message with a local header of this length.
+    /// A stored message, and the length of its local header in octets.
     Stored(&'m MessageReader, u64),
     /// A message in memory.
     Loaded(&'m [u8]),
@@ -175,7 +175,7 @@ pub(super) struct MessageView<'m> {
 }
 
 impl MessageView<'_> {
-    /// Adds the requested properties.
+    /// Adds the requested properties to `out`.
     pub(super) async fn write(
         &self,
         properties: &EmailProperties,
@@ -249,7 +249,7 @@ impl MessageView<'_> {
         if ids.is_empty() { Value::Null } else { ids.into() }
     }
 
-    /// Returns the text of those `parts` that are text parts.
+    /// Returns `bodyValues`: the decoded text of each text part whose index is in `parts`.
     async fn values(&self, parts: &[usize], max_octets: u64) -> MethodResult {
         let mut values = Map::new();
         let all = self.summary.structure.parts();

@@ -81,7 +81,7 @@ struct ChangesArguments {
     query: QueryArguments,
 }
 
-/// Runs `Email/queryChanges`: reports every changed Email as removed, and as added if it matches now. If
+/// Runs `Email/queryChanges`. Reports every changed Email as removed, and also as added if it matches now. If
 /// Threads are collapsed, this applies to all Emails of a changed Thread, because any of them may have
 /// represented the Thread before or may represent it now.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {

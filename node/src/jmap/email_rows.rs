@@ -13,7 +13,7 @@ use super::ids::{EmailId, ThreadId};
 use super::request::Request;
 use crate::limits;
 
-/// An Email.
+/// The values of one Email by which queries filter and sort.
 #[derive(Debug, Clone)]
 pub(super) struct Row {
     pub(super) id: EmailId,
@@ -37,7 +37,7 @@ impl Row {
     }
 }
 
-/// Emails with the mailboxes that contain them.
+/// The rows of a query, and snapshots of the mailboxes that contain their Emails.
 pub(super) struct EmailRows {
     pub(super) list: Vec<Row>,
     pub(super) mailboxes: Vec<(MailboxId, Arc<Snapshot>)>,

@@ -94,7 +94,7 @@ fn patched(
     let mut target =
         Target { flags: email.flags(), mailboxes: email.copies.iter().map(|copy| copy.mailbox).collect() };
     for (path, value) in patch {
-        let invalid_patch = || SetError::new("invalidPatch", format!("{path} cannot be patched so"));
+        let invalid_patch = || SetError::new("invalidPatch", format!("{path} must be true or null"));
         // The path is a JSON pointer, and is split into its tokens.
         let (property, key) = path.split_once('/').unwrap_or((&path, ""));
         let key = key.replace("~1", "/").replace("~0", "~");
@@ -126,12 +126,12 @@ fn patched(
         }
     }
     match target.mailboxes.is_empty() {
-        true => Err(SetError::invalid(["mailboxIds"], "an Email is in at least one mailbox")),
+        true => Err(SetError::invalid(["mailboxIds"], "an Email must be in at least one mailbox")),
         false => Ok(target),
     }
 }
 
-/// Messages with the Emails that they belong to.
+/// The UIDs of messages that get the same change, and the Emails that these messages belong to.
 #[derive(Default)]
 struct Group {
     uids: UidSet,
@@ -145,7 +145,7 @@ impl Group {
     }
 }
 
-/// Changes to be made, grouped by what they have in common.
+/// Pending changes, grouped so that each group takes one operation of the store.
 #[derive(Default)]
 struct Changes {
     /// Flag changes. The key consists of the mailbox, whether the flags are added or removed, and the flags.
@@ -191,7 +191,7 @@ impl Changes {
         }
     }
 
-    /// Makes the changes. Returns the Emails for which a change failed.
+    /// Applies the changes. Returns the Emails for which a change failed.
     async fn apply(self, request: &Request<'_>) -> MethodResult<HashMap<EmailId, SetError>> {
         let (store, account) = (request.store(), request.id());
         let mut failed = HashMap::new();

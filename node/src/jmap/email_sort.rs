@@ -31,7 +31,7 @@ pub(super) const SORT_OPTIONS: [&str; 9] = [
     "someInThreadHaveKeyword",
 ];
 
-/// One criterion.
+/// One sort criterion of a query.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Comparator {
@@ -47,7 +47,7 @@ fn yes() -> bool {
 }
 
 impl Comparator {
-    /// Returns whether other Emails of the Thread matter.
+    /// Returns whether the sort key depends on the other Emails of the Thread.
     pub(super) fn needs_threads(&self) -> bool {
         self.property.contains("InThread")
     }
@@ -56,7 +56,7 @@ impl Comparator {
 /// Maximum number of characters of a text that are compared.
 const COMPARED_CHARACTERS: usize = 100;
 
-/// What Emails are compared by.
+/// The sort key of an Email for one criterion.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     Number(i64),
@@ -126,7 +126,7 @@ async fn column(
     })
 }
 
-/// Reads the texts from the summaries, mailbox by mailbox.
+/// Reads the sort keys for `from`, `to` or `subject` from the summaries, one mailbox at a time.
 async fn texts(
     request: &Request<'_>,
     rows: &EmailRows,

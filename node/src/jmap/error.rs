@@ -39,7 +39,7 @@ impl MethodError {
 impl From<Error> for MethodError {
     fn from(error: Error) -> Self {
         if error.is_temporary() {
-            tracing::warn!(%error, "JMAP call failed for now, the client can retry");
+            tracing::warn!(%error, "JMAP call failed temporarily, the client can retry");
             return Self::new("serverUnavailable");
         }
         tracing::error!(%error, "JMAP call failed");
@@ -109,11 +109,11 @@ impl From<Error> for SetError {
             Error::OverQuota(_) => Self::new("overQuota", "the quota is exceeded"),
             Error::TooLarge(why) => Self::new("tooLarge", why.to_string()),
             Error::Invalid(why) => Self::new("invalidProperties", why.to_string()),
-            Error::Exists(_) => Self::new("alreadyExists", "it exists already"),
+            Error::Exists(_) => Self::new("alreadyExists", "the object already exists"),
             Error::Denied(why) => Self::new("forbidden", why.to_string()),
             _ if error.is_temporary() => {
-                tracing::warn!(%error, "JMAP change failed for now, the client can retry");
-                Self::new("serverUnavailable", "not possible at the moment")
+                tracing::warn!(%error, "JMAP change failed temporarily, the client can retry");
+                Self::new("serverUnavailable", "temporarily unavailable")
             }
             _ => {
                 tracing::error!(%error, "JMAP change failed");

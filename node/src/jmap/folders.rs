@@ -7,7 +7,7 @@ use sterna_storage::Result;
 use sterna_storage::mailstore::{Counters, MailStore, Mailbox, MailboxName, SpecialUse};
 use sterna_storage::types::{AccountId, MailboxId};
 
-/// A mailbox.
+/// A mailbox of the store, with the properties that JMAP derives for it.
 #[derive(Debug, Clone)]
 pub(super) struct Folder {
     pub(super) mailbox: Mailbox,
@@ -46,7 +46,7 @@ pub(super) fn special_use(wanted: &str) -> Option<SpecialUse> {
 }
 
 impl Folders {
-    /// Reads the mailboxes.
+    /// Reads all mailboxes of an account, with their counters.
     pub(super) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
         Ok(Self::new(account, store.counted_mailboxes(account).await?))
     }

@@ -36,7 +36,7 @@ impl HeaderProperty {
     /// that field.
     pub(super) fn parse(property: &str) -> MethodResult<Option<Self>> {
         let Some(rest) = property.strip_prefix("header:") else { return Ok(None) };
-        let invalid = || MethodError::invalid(format!("{property} is no valid property"));
+        let invalid = || MethodError::invalid(format!("{property} is not a valid property"));
         let (rest, all) = rest.strip_suffix(":all").map_or((rest, false), |rest| (rest, true));
         let (field, form) = rest.split_once(':').unwrap_or((rest, "asRaw"));
         let form = match form {

@@ -87,7 +87,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let given: SetArguments = arguments(given)?;
     let state = state::of_content(&objects(request).await?);
     given.check(&state)?;
-    let forbidden = || SetError::new("forbidden", "identities follow from the addresses of the account");
+    let forbidden = || SetError::new("forbidden", "identities are derived from the account's addresses");
     let mut results = SetResults::default();
     for key in given.create.unwrap_or_default().into_iter().map(|(key, _)| key) {
         results.not_created.insert(key, forbidden().into_value());

@@ -1,7 +1,7 @@
 //! Identifiers of JMAP objects. Every identifier begins with a letter, because some clients fail on any other
 //! first character.
 //!
-//! | | form | the same as |
+//! | object | form | equal to |
 //! | --- | --- | --- |
 //! | account | `A7` | |
 //! | Mailbox | `F7-1700000000` | MAILBOXID of IMAP |
@@ -43,7 +43,7 @@ impl EmailId {
 
     /// Returns the body that all copies share.
     pub(super) fn body(self) -> BodyId {
-        BodyId(*self.0.first_chunk().expect("24 octets hold 16"))
+        BodyId(*self.0.first_chunk().expect("the id has at least 16 octets"))
     }
 
     /// Returns the digits of the identifier, without the leading type letter.
@@ -51,7 +51,7 @@ impl EmailId {
         self.to_string().split_off(1)
     }
 
-    /// Reads what [`Self::digits`] returns.
+    /// Parses the output of [`Self::digits`].
     pub(super) fn from_digits(digits: &str) -> Option<Self> {
         let mut octets = [0; 24];
         if digits.len() != 48 || !digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
@@ -96,7 +96,7 @@ impl ThreadId {
             Some(id) => blake3::hash(id.as_bytes()),
             None => blake3::hash(&email.0),
         };
-        Self(u64::from_be_bytes(*hash.as_bytes().first_chunk().expect("32 octets hold 8")))
+        Self(u64::from_be_bytes(*hash.as_bytes().first_chunk().expect("the hash has 32 octets")))
     }
 }
 

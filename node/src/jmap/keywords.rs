@@ -11,7 +11,7 @@ const SYSTEM: [(&str, SystemFlag); 4] = [
     ("$seen", SystemFlag::Seen),
 ];
 
-/// A keyword.
+/// A JMAP keyword, which the store represents as either a system flag or an IMAP keyword.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Flag {
     System(SystemFlag),

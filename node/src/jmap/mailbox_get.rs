@@ -31,7 +31,7 @@ const PROPERTIES: [&str; 11] = [
     "isSubscribed",
 ];
 
-/// Properties that change with each Email.
+/// The properties that count a mailbox's Emails and Threads.
 pub(super) const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
 
 pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -48,7 +48,7 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-/// Numbers of Emails and Threads, all and unread.
+/// The total and unread numbers of Emails and Threads in a mailbox.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Counts {
     emails: u32,
@@ -91,8 +91,8 @@ pub(super) fn rights(is_inbox: bool) -> Value {
     })
 }
 
-/// Counts what the mailboxes contain. A Thread is unread if any of its Emails is; Emails in the trash count
-/// only for the trash mailbox (RFC 8621 §2).
+/// Counts the Emails and Threads of each mailbox. A Thread is unread if any of its Emails is unread. Emails
+/// in the trash count only for the trash mailbox (RFC 8621 §2).
 async fn counts(
     request: &Request<'_>,
     folders: &Folders,
@@ -101,7 +101,7 @@ async fn counts(
     let (context, mut finder) = (&request.context, request.finder());
     let mut counts: HashMap<MailboxId, Counts> = HashMap::new();
     let mut threads: Vec<(MailboxId, bool, HashSet<ThreadId>)> = Vec::new();
-    // Threads with unread Emails: in the trash, and elsewhere.
+    // Threads with unread Emails: outside the trash at index 0, and in the trash at index 1.
     let mut unread: [HashSet<ThreadId>; 2] = Default::default();
     for folder in &folders.list {
         let (id, is_trash) = (folder.mailbox.id, folder.role == Some("trash"));
@@ -253,7 +253,7 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
         }
     }
     if given.filter_as_tree {
-        // Superiors come first in the list.
+        // Parents come before their children in the list.
         let mut shown: HashSet<&str> = HashSet::new();
         found.retain(|folder| {
             folder.parent.as_deref().is_none_or(|parent| shown.contains(parent)) && shown.insert(&folder.id)
@@ -289,7 +289,7 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
     Ok(keyed.into_iter().map(|(_, id)| id).collect())
 }
 
-/// What mailboxes are sorted by.
+/// The values by which a mailbox can be sorted.
 struct Key {
     order: u32,
     /// Sort key of the name in each of [`Collation::ALL`].

@@ -28,8 +28,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     set.check(&old)?;
     let mut results = SetResults::default();
     let mut waiting: Vec<(String, Value)> = set.create.unwrap_or_default().into_iter().collect();
-    // A mailbox can be created below another mailbox that the same call creates, in whichever order they are
-    // given.
+    // One call may create both a parent and its child, in any order. The child waits until its parent exists.
     while !waiting.is_empty() {
         let count = waiting.len();
         for (key, properties) in std::mem::take(&mut waiting) {
@@ -77,7 +76,7 @@ fn full_name(
 ) -> Result<MailboxName, SetError> {
     let invalid = |why: &str| SetError::invalid(["name"], why);
     if name.is_empty() || name.contains('/') {
-        return Err(invalid("a name has at least one character and no slash"));
+        return Err(invalid("a name must not be empty or contain a slash"));
     }
     let full = match parent {
         None => name.to_owned(),
@@ -144,7 +143,8 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
             "parentId" => parent = Some(value.as_str().ok_or_else(invalid)?.to_owned()),
             "isSubscribed" => subscribed = Some(value.as_bool().ok_or_else(invalid)?),
             "role" if value.as_str() == folder.role => {}
-            // `sortOrder` is derived from the role, so only its current value is accepted.
+            // `sortOrder` is derived from the role. Any other value is ignored, and the response reports the
+            // actual value.
             "sortOrder" if value == folder.sort_order() => {}
             "sortOrder" => drop(changed.insert(property, folder.sort_order().into())),
             "id" if value == *folder.id => {}
@@ -156,7 +156,7 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
     let store = request.store();
     if name != folder.name || parent != folder.parent {
         if folder.mailbox.name.is_inbox() {
-            return Err(SetError::new("forbidden", "the inbox keeps its name"));
+            return Err(SetError::new("forbidden", "the inbox cannot be renamed or moved"));
         }
         let new = full_name(request, folders, (parent.as_deref(), &name))?;
         store.rename_mailbox(request.id(), &folder.mailbox.name, &new).await?;

@@ -151,7 +151,7 @@ async fn list(
     }))
 }
 
-/// Reads the references from the header if the summary lacks them, as summaries written by older releases do.
+/// Reads the references from the header if the summary lacks them. Summaries from older releases lack them.
 pub(super) async fn read_references(
     context: &ImapContext,
     record: &MessageMetadata,

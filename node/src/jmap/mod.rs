@@ -1,15 +1,17 @@
-//! JMAP for mail (RFC 8620, RFC 8621) on the HTTP ports of the accounts' pages, using the same mailboxes,
-//! search, logins and sending as IMAP and submission.
+//! JMAP for mail (RFC 8620, RFC 8621), served on the same HTTP ports as the accounts' web pages. It shares
+//! mailboxes, search, logins and sending with IMAP and submission.
 //!
 //! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. All copies refer to
-//!   the same body, and the body's references, which are stored by account, lead from the id to the copies
+//!   the same body. The references to a body are stored by account, so the copies can be found from the id
 //!   (`emails`).
 //! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Every node understands it, and reads
 //!   the later changes from the change logs. The answer is `cannotCalculateChanges` if a log no longer
 //!   reaches back that far, a mailbox was deleted, or data was lost (`state`, `email_changes`).
-//! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is stored (`ids`).
-//! - **Queries** work on lists of all messages with 80 octets each, which a node keeps in a cache of limited size and
-//!   extends by new messages (`message_list`). A query takes memory for its rows from the node's budget (`email_rows`).
+//! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is
+//!   stored (`ids`).
+//! - **Queries** work on lists of all messages, which take 64 octets per message. A node keeps these lists in
+//!   a cache of limited size, and adds new messages to them (`message_list`). A query takes memory for its
+//!   rows from the node's budget (`email_rows`).
 //! - **Uploads** are stored as messages that were expunged at once (`MailStore::retain`).
 //!
 //! Reading order: `context`, `ids`, `state`, `error`; `routes` (HTTP), `session` and `capabilities`, `api` (a request with

@@ -21,7 +21,7 @@ pub(super) fn mailboxes(
     folders: &Folders,
     value: Option<&Value>,
 ) -> Result<BTreeSet<MailboxId>, SetError> {
-    let invalid = || SetError::invalid(["mailboxIds"], "an Email is in at least one existing mailbox");
+    let invalid = || SetError::invalid(["mailboxIds"], "must name one or more existing mailboxes");
     let ids = value.and_then(Value::as_object).filter(|ids| !ids.is_empty()).ok_or_else(invalid)?;
     let find = |(id, is_in): (&String, &Value)| {
         let folder = request.resolve(id).and_then(|id| folders.find(id)).filter(|_| *is_in == true);
@@ -33,7 +33,7 @@ pub(super) fn mailboxes(
 /// An Email to be stored.
 pub(super) struct NewEmail {
     pub(super) message: Bytes,
-    /// The body that already contains these octets, if the store has one.
+    /// A stored body with the same content as `message`, if there is one.
     pub(super) stored: Option<BodyRef>,
     /// The mailboxes in which the Email is stored; at least one.
     pub(super) mailboxes: BTreeSet<MailboxId>,
@@ -46,7 +46,7 @@ pub(super) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value,
     let (store, account, context) = (request.store(), request.id(), &request.context.mail);
     let mut mailboxes = new.mailboxes.into_iter();
     let Some(first) = mailboxes.next() else {
-        return Err(SetError::invalid(["mailboxIds"], "none is given"));
+        return Err(SetError::invalid(["mailboxIds"], "no mailbox is given"));
     };
     let limits = request.quota().await?;
     let summary =

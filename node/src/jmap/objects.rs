@@ -1,5 +1,5 @@
-//! What the methods of all types have in common: `/get` of objects in memory, arguments of `/set`, and the window of a
-//! query (RFC 8620 §5).
+//! Code that the methods of all data types share: `/get` for objects in memory, the arguments and results of
+//! `/set`, and the paging of query results (RFC 8620 §5).
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -23,12 +23,12 @@ impl GetArguments {
         }
         let mut requested = self.properties.iter().flatten();
         match requested.find(|name| !properties.contains(&name.as_str())) {
-            Some(unknown) => Err(MethodError::invalid(format!("there is no property {unknown}"))),
+            Some(unknown) => Err(MethodError::invalid(format!("unknown property {unknown}"))),
             None => Ok(()),
         }
     }
 
-    /// Returns whether the client gets this property.
+    /// Returns whether the client has requested this property. By default, all properties are requested.
     pub(super) fn wants(&self, property: &str) -> bool {
         self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
     }
@@ -119,7 +119,7 @@ impl SetResults {
         }
     }
 
-    /// Returns the response.
+    /// Returns the response to `/set`. `old` and `new` are the states before and after the call.
     pub(super) fn into_value(self, account: &str, (old, new): (&str, &str)) -> Value {
         let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
         let destroyed = if self.destroyed.is_empty() { Value::Null } else { self.destroyed.into() };

@@ -26,7 +26,7 @@ pub(super) struct PushOptions {
     pub(super) ends_after_change: bool,
     /// Interval between pings; `None` means that no pings are sent.
     pub(super) ping: Option<Duration>,
-    /// State that the client has seen, if it was connected before.
+    /// Id of the last state that the client has seen, if it was connected before.
     pub(super) last_id: Option<String>,
 }
 

@@ -20,7 +20,7 @@ use super::state::of_content;
 use crate::limits;
 use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
 
-/// What the notifiers of a node share.
+/// State that all notifiers of a node share.
 pub(super) struct NotifierContext {
     pub(super) store: MailStore,
     pub(super) directory: Directory,
@@ -100,8 +100,8 @@ impl Notifier {
         }
     }
 
-    /// Destroys the subscriptions that have ended. Sends each remaining subscription the changes that it has
-    /// not received yet.
+    /// Destroys the subscriptions that have expired or were revoked. Sends each verified subscription the
+    /// changes that it has not received yet.
     async fn notify(&mut self) -> Result<()> {
         let (context, id) = (self.context.clone(), self.account);
         let permit = context.reads.acquire().await;
@@ -168,7 +168,7 @@ impl Notifier {
                 };
                 self.change(record).await
             }
-            Err(PushError::Gone) => self.destroy(one, "the push service no longer has it").await,
+            Err(PushError::Gone) => self.destroy(one, "the push service reports it as gone").await,
             Err(PushError::Failed { reason, retry_after }) => {
                 let first =
                     (Backoff::new(limits::PUSH_RETRY_FIRST, limits::PUSH_RETRY_LONGEST), Instant::now());

@@ -41,14 +41,14 @@ impl States {
     pub(super) fn hashes(&self) -> Vec<u64> {
         let hash = |(_, state): (_, String)| {
             u64::from_be_bytes(
-                *blake3::hash(state.as_bytes()).as_bytes().first_chunk().expect("32 octets hold 8"),
+                *blake3::hash(state.as_bytes()).as_bytes().first_chunk().expect("the hash has 32 octets"),
             )
         };
         self.by_type().map(hash).into()
     }
 
-    /// Returns the `StateChange` for each wanted type that has a hash different from the one in `known`;
-    /// `None` if no such type has changed.
+    /// Returns a `StateChange` with each type in `types` whose hash differs from its hash in `known`. Returns
+    /// `None` if none of these types has changed.
     pub(super) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
         let (hashes, mut changed) = (self.hashes(), Map::new());
         for (at, (name, state)) in self.by_type().into_iter().enumerate() {

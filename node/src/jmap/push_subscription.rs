@@ -41,7 +41,7 @@ pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8;
         Credential::AppPassword(_) => String::new(),
         Credential::Token => account.session_epoch.to_string(),
     };
-    *blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("32 octets hold 16")
+    *blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("the hash has 32 octets")
 }
 
 fn shown_id(subscription: &PushSubscription) -> String {
@@ -184,7 +184,7 @@ fn parse(
 fn too_many() -> SetError {
     SetError::new(
         "overQuota",
-        format!("an account can have {} push subscriptions", limits::PUSH_SUBSCRIPTIONS),
+        format!("an account can have at most {} push subscriptions", limits::PUSH_SUBSCRIPTIONS),
     )
 }
 
@@ -233,7 +233,7 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
         "verificationCode": new.verification_code,
     });
     if let Err(error) = client.send(&new.url, new.keys.as_ref(), message.to_string()).await {
-        tracing::info!(account = %account.address, ?error, "cannot send the code of a push subscription");
+        tracing::info!(account = %account.address, ?error, "cannot send the push verification code");
     }
 }
 

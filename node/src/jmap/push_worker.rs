@@ -25,7 +25,7 @@ pub struct PushWorker {
     context: Arc<NotifierContext>,
     lease: Lease,
     notifiers: HashMap<AccountId, AbortOnDropHandle<()>>,
-    /// Revision of the list of accounts for which notifiers run; `None` if this node sends nothing.
+    /// Revision of the account list from which the notifiers were started; `None` if this node sends nothing.
     revision: Option<Bytes>,
 }
 

@@ -22,7 +22,7 @@ const PROPERTIES: [&str; 10] = [
     "description",
 ];
 
-/// Returns the quota; nothing if there is none.
+/// Returns the account's Quota object. The list is empty if the account has no quota.
 async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>> {
     let Some(limit) = request.account.quota_octets else { return Ok(Vec::new()) };
     let usage = request.store().usage(request.id()).await?;

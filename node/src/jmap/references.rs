@@ -17,7 +17,7 @@ struct ResultReference {
     path: String,
 }
 
-/// Replaces each argument with a name that begins with `#` by the value that it refers to.
+/// Resolves result references: an argument named `#name` becomes `name`, with the value that it refers to.
 pub(super) fn resolve(
     arguments: Map<String, Value>,
     responses: &[Response],
@@ -45,9 +45,9 @@ fn find(reference: Value, responses: &[Response]) -> MethodResult {
         serde_json::from_value(reference).map_err(|error| invalid(error.to_string()))?;
     let response = responses.iter().find(|(_, _, call)| *call == result_of);
     let Some((_, arguments, _)) = response.filter(|(found, ..)| *found == name) else {
-        return Err(invalid(format!("there is no response {name} of call {result_of}")));
+        return Err(invalid(format!("no response {name} for call {result_of}")));
     };
-    evaluate(arguments, &path).ok_or_else(|| invalid(format!("{path} leads to nothing")))
+    evaluate(arguments, &path).ok_or_else(|| invalid(format!("cannot resolve the path {path}")))
 }
 
 /// Follows a JSON Pointer (RFC 6901). `*` stands for all items of an array, and results that are arrays

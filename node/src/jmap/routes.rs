@@ -94,8 +94,8 @@ fn rejected(error: RequestError) -> Response {
 }
 
 fn unavailable(error: &MethodError) -> Response {
-    tracing::info!(?error, "JMAP request failed for now");
-    problem(StatusCode::SERVICE_UNAVAILABLE, "not possible at the moment, try again later")
+    tracing::info!(?error, "JMAP request failed temporarily");
+    problem(StatusCode::SERVICE_UNAVAILABLE, "temporarily unavailable, try again later")
 }
 
 /// Checks the login of each request.
@@ -164,7 +164,8 @@ fn credentials(headers: &HeaderMap) -> Option<Credentials> {
     Some(Credentials { authorization_id: None, login, proof })
 }
 
-/// Returns whether the client is on this machine or in a trusted network, so that it may send a password without TLS.
+/// Returns whether the client may send a password without TLS. That is allowed from this machine and from
+/// trusted networks.
 fn may_log_in_without_tls(context: &JmapContext, peer: IpAddr) -> bool {
     peer.to_canonical().is_loopback() || context.mail.trusts(peer)
 }
@@ -255,7 +256,7 @@ async fn next(pieces: &mut axum::body::BodyDataStream) -> Result<Option<Bytes>, 
         Ok(None) => Ok(None),
         Ok(Some(Ok(piece))) => Ok(Some(piece)),
         Ok(Some(Err(_))) => Err(problem(StatusCode::BAD_REQUEST, "the request is incomplete").into()),
-        Err(_) => Err(problem(StatusCode::REQUEST_TIMEOUT, "the request arrives too slowly").into()),
+        Err(_) => Err(problem(StatusCode::REQUEST_TIMEOUT, "reading the request timed out").into()),
     }
 }
 
@@ -416,12 +417,12 @@ async fn open_socket(
     else {
         return problem(
             StatusCode::BAD_REQUEST,
-            "ask for a WebSocket of version 13 with the subprotocol jmap",
+            "expected a WebSocket handshake with version 13 and the subprotocol jmap",
         );
     };
     let base = base(&context, is_public, headers);
-    // When any site opens a WebSocket, the browser sends the password that it has stored for this server. It
-    // does not do so for other cross-site requests. The origin must therefore be checked here.
+    // A browser sends its stored password for this server with a WebSocket handshake, even if another site
+    // opens the WebSocket. Other cross-site requests carry no password. So the origin must be checked here.
     if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
         return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
     }

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::folders::Folders;
 
-/// Version of the encoding, so that a state in another encoding is not misread.
+/// First octet of an encoded state. It identifies the encoding, so that another kind of state is not misread.
 const EMAIL: u8 = 1;
 const MAILBOX: u8 = 2;
 
@@ -55,8 +55,8 @@ impl EmailState {
         found.ok().map(|at| self.mailboxes[at])
     }
 
-    /// Returns whether a client with this state knows all changes. UIDNEXT is ignored, because uploads use up
-    /// UIDs without changing any Email.
+    /// Returns whether a client that holds `state` knows all changes up to `self`. UIDNEXT is ignored,
+    /// because uploads use up UIDs without changing any Email.
     pub(super) fn is_known_by(&self, state: &str) -> bool {
         let changes = |state: &Self| -> Vec<_> {
             state.mailboxes.iter().map(|mailbox| (mailbox.uid_validity, mailbox.modseq)).collect()
@@ -104,8 +104,8 @@ impl EmailState {
     }
 }
 
-/// State of all Mailboxes. For each Mailbox it contains two hashes: a hash of the Email and Thread counts,
-/// and a hash of the other properties.
+/// State of all Mailboxes. For each Mailbox it contains two hashes: a hash of the message counters, and a
+/// hash of the other properties.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct MailboxState(Vec<HashedMailbox>);
 
@@ -115,7 +115,7 @@ pub(super) struct HashedMailbox {
     pub(super) uid_validity: u32,
     /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
-    /// 24-bit hash of the Email and Thread counts.
+    /// 24-bit hash of the numbers of all, unseen and deleted messages.
     pub(super) counts: u32,
 }
 

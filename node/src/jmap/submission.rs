@@ -108,7 +108,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
         return Err(error.with("maxSize", context.message_octets()));
     }
     let octets = usize::try_from(email.record.size_octets).unwrap_or(usize::MAX);
-    // An eighth more is reserved, for line ends that may have to be added.
+    // An extra eighth is reserved, because a CR may have to be added before each bare LF.
     let memory = context.mail.budget.reserve(octets + octets / 8, limits::JMAP_WAIT).await;
     let memory = memory.map_err(MethodError::from)?;
     let message = read(request, &email).await?;
@@ -199,7 +199,7 @@ fn rcpt_to(given: &[EnvelopeAddress]) -> Result<Vec<RcptCommand>, SetError> {
     }
     match invalid.is_empty() {
         true => Ok(recipients),
-        false => Err(invalid_recipients(invalid, "these are not addresses")),
+        false => Err(invalid_recipients(invalid, "invalid recipient addresses")),
     }
 }
 

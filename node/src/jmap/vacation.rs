@@ -68,7 +68,7 @@ impl Stored {
 
     /// Writes the script.
     fn write(&self) -> String {
-        let head = serde_json::to_string(self).expect("texts and booleans are valid JSON");
+        let head = serde_json::to_string(self).expect("strings and booleans always serialize");
         let mut lines = vec![
             format!("{HEAD}{head}"),
             r#"require ["fileinto", "mailbox", "vacation", "date", "relational", "include"];"#.to_owned(),
@@ -193,7 +193,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let old = state::of_content(&stored.note.object(is_active));
     given.check(&old)?;
     let mut results = SetResults::default();
-    let singleton = || SetError::new("singleton", "there is always exactly one");
+    let singleton = || SetError::new("singleton", "there is always exactly one VacationResponse");
     for (key, _) in given.create.unwrap_or_default() {
         results.not_created.insert(key, singleton().into_value());
     }
@@ -234,7 +234,7 @@ async fn update(request: &Request<'_>, patch: Map<String, Value>) -> Result<Valu
             "toDate" => note.set_to(time()?),
             "subject" => note.subject = text()?,
             "textBody" => note.text = text()?,
-            // Only null is accepted, because automatic replies are plain text.
+            // Automatic replies are plain text. An HTML body is ignored, and the response reports null.
             "htmlBody" if value.is_null() => {}
             "htmlBody" => changed = serde_json::json!({"htmlBody": null}),
             _ => return Err(invalid()),
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn note_of_console_is_read_and_written() {
         let line = r#"{"note":{"active":true,"from":"2026-07-01","until":"2026-07-14","subject":"Away","text":"Back \"soon\""},"rules":[{"field":"from","contains":"a","folder":"b"}],"include":"other"}"#;
-        let stored = Stored::read(&format!("{HEAD}{line}\r\nrequire [];\r\n")).expect("own form");
+        let stored = Stored::read(&format!("{HEAD}{line}\r\nrequire [];\r\n")).expect("parses");
         let object = stored.note.object(true);
         assert_eq!(object["fromDate"], "2026-07-01T00:00:00Z");
         assert_eq!(object["toDate"], "2026-07-15T00:00:00Z");

@@ -28,7 +28,8 @@ use super::context::JmapContext;
 use super::push::{self, PushEvent, PushOptions};
 use crate::limits;
 
-/// Returns `Sec-WebSocket-Accept` if the header asks for a WebSocket with the subprotocol `jmap` (RFC 6455 §4.2).
+/// Returns the value of `Sec-WebSocket-Accept` if the request is a WebSocket handshake with the subprotocol
+/// `jmap` (RFC 6455 §4.2).
 pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
     let has = |name: HeaderName, word: &str| {
         let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
@@ -91,7 +92,7 @@ impl Session {
         loop {
             let answer = tokio::select! {
                 biased;
-                () = drain.started() => return Some((CloseCode::Away, "the server shuts down")),
+                () = drain.started() => return Some((CloseCode::Away, "the server is shutting down")),
                 message = socket.next() => {
                     is_silent = false;
                     match message? {
@@ -165,8 +166,8 @@ impl Session {
         Some(answer)
     }
 
-    /// Returns the response if the message is a request, and `None` for other messages. An error contains
-    /// problem details.
+    /// Returns the response if the message is a request, and `None` for other messages. The error value is a
+    /// problem details object (RFC 7807).
     async fn dispatch(&self, message: Value, events: &mut Events) -> Result<Option<Value>, Value> {
         let invalid = |detail: String| RequestError::new("notRequest", detail).into_value();
         match message["@type"].as_str() {
@@ -212,5 +213,5 @@ fn in_own_task(events: impl Stream<Item = PushEvent> + Send + 'static) -> Events
 }
 
 fn unavailable() -> Value {
-    json!({"type": "about:blank", "status": 503, "detail": "not possible at the moment, try again later"})
+    json!({"type": "about:blank", "status": 503, "detail": "temporarily unavailable, try again later"})
 }

@@ -6,8 +6,8 @@ use sterna_storage::types::{ImportId, Timestamp};
 
 use crate::line_ends::{bare_line_feeds, with_line_ends};
 
-/// Returns the text with CR LF at the end of each line, and without NUL octets. IMAP cannot return NUL;
-/// Dovecot sends the octet 0x80 in its place.
+/// Returns the text with CR LF at the end of each line, and with each NUL replaced by the octet 0x80. IMAP
+/// cannot return NUL, and Dovecot makes the same replacement.
 pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
     if memchr::memchr(0, &text).is_some() {
         text.iter_mut().filter(|octet| **octet == 0).for_each(|octet| *octet = 0x80);
@@ -18,14 +18,15 @@ pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
     }
 }
 
-/// Hashes several parts, so that different lists of parts never give the same input to the hash.
+/// Hashes a list of parts. Each part is preceded by its length, so that different lists never give the same
+/// input to the hash.
 pub(crate) fn hash(parts: &[&[u8]]) -> ImportId {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
         hasher.update(&(part.len() as u64).to_le_bytes());
         hasher.update(part);
     }
-    ImportId(*hasher.finalize().as_bytes().first_chunk().expect("32 octets hold 16"))
+    ImportId(*hasher.finalize().as_bytes().first_chunk().expect("the hash has 32 octets"))
 }
 
 /// Returns the date of the message's newest Received field, or else the date in its Date field.

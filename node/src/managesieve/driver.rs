@@ -52,7 +52,7 @@ struct Driver {
     decoder: CommandDecoder,
     input: BytesMut,
     output: BytesMut,
-    /// Timeout for the next command, or for the login.
+    /// Deadline for the next command, or for completing the login.
     deadline: Instant,
     account: Option<Arc<Account>>,
 }

@@ -10,7 +10,7 @@ use crate::limits;
 /// Describes the metrics.
 pub(super) fn describe() {
     describe_gauge!("sterna_queue_messages", "Messages in the queue that all nodes share");
-    describe_gauge!("sterna_queue_held_messages", "Messages that an administrator or an error holds");
+    describe_gauge!("sterna_queue_held_messages", "Messages on hold, by an administrator or after an error");
     describe_gauge!("sterna_queue_oldest_age_seconds", "Age of the oldest message in the queue");
 }
 

@@ -36,8 +36,8 @@ pub(super) fn describe() {
     );
     describe_gauge!(
         "sterna_certificate_expiry_timestamp_seconds",
-        "When the first of the server's certificates expires, since 1970 in seconds; 0 while one that the \
-         server orders is missing"
+        "Earliest expiry time of the server's certificates, in seconds since 1970; 0 while a certificate \
+         that the server orders is missing"
     );
     describe_gauge!("sterna_certificate_lifetime_seconds", "Lifetime of the certificate that expires first");
     describe_counter!("sterna_certificate_orders_total", "Orders of certificates by this process");
@@ -50,7 +50,7 @@ pub(super) fn describe() {
     describe_counter!("sterna_bucket_errors_total", "Requests without an answer, or with a server error");
     describe_counter!("sterna_bucket_sent_bytes_total", "Bytes sent to the bucket");
     describe_counter!("sterna_bucket_received_bytes_total", "Bytes received from the bucket");
-    describe_gauge!("sterna_bucket_unavailable", "1 while reads or writes fail. New mail is accepted");
+    describe_gauge!("sterna_bucket_unavailable", "1 while reads or writes fail. Mail is still accepted");
     for result in ["issued", "failed"] {
         counter!("sterna_certificate_orders_total", "result" => result).increment(0);
     }

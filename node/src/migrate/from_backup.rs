@@ -51,7 +51,7 @@ async fn fill(
     let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
     let (mut mover, beginning) = begun.map_err(into_anyhow)?;
     if beginning == ResumePoint::Done {
-        anyhow::bail!("this installation was restored already: start the server");
+        anyhow::bail!("this installation is already restored: start the server");
     }
     let bodies = BodyStorage::of(config).target().await?;
     let objects = backup.copy_objects(bodies, progress).await.map_err(into_anyhow)?;

@@ -54,7 +54,7 @@ pub enum MigrationResult {
     },
 }
 
-/// A migration.
+/// The parameters of a migration.
 pub struct Migration<'a> {
     /// Configuration of the old installation.
     pub old: &'a Config,
@@ -249,7 +249,7 @@ impl MigrationRun<'_> {
             tokio::time::sleep(limits::MIGRATION_HEARTBEAT_WAIT / 10).await;
             if self.mover.heartbeats().await.map_err(into_anyhow)? != seen {
                 bail!(
-                    "a server still runs on the old installation: stop all of its servers and run this again, or copy in advance with --ahead"
+                    "a server is still running on the old installation: stop all of its servers and run this again, or copy in advance with --ahead"
                 );
             }
         }

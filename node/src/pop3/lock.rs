@@ -1,5 +1,5 @@
-//! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account in the whole cluster. It does not block IMAP
-//! sessions and deliveries; a POP3 session sees INBOX as it was at login.
+//! Exclusive lock on a maildrop (RFC 1939 §4): one POP3 session per account in the whole cluster. The lock
+//! does not block IMAP sessions or deliveries; a POP3 session sees INBOX as it was at login.
 //!
 //! The lock has two parts: an entry in an in-memory set keeps out the other sessions of this node, and a key
 //! in the store keeps out the other nodes.

@@ -45,7 +45,7 @@ pub(super) struct BackupRegion {
     api: Option<EarlyApi>,
 }
 
-/// What the backup MX shares with the rest of the node.
+/// The resources that the backup MX shares with the rest of the node.
 pub(super) struct BackupParts<'n> {
     pub(super) config: &'n Config,
     pub(super) cluster: &'n Arc<ClusterNode>,
@@ -54,8 +54,8 @@ pub(super) struct BackupParts<'n> {
 }
 
 impl BackupRegion {
-    /// Starts to accept mail, if this node is in a backup region and has a replica of the directory. Does not need
-    /// the primary region.
+    /// Starts to accept mail, if this node is in a backup region and has a replica of the directory. Works
+    /// while the primary region is unavailable.
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
@@ -108,8 +108,8 @@ impl BackupRegion {
         Ok(())
     }
 
-    /// Like [`Self::start`], for a node's first start in a backup region. Before that, makes this node a
-    /// learner of the directory's Raft group. The primary region must be available for this step.
+    /// Like [`Self::start`], for a node's first start in a backup region. First makes this node a learner of
+    /// the directory's Raft group, which requires the primary region to be available.
     pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         while parts.cluster.is_backup() {
             if let Err(error) = parts.cluster.replicate_directory().await {

@@ -24,7 +24,7 @@ pub(crate) struct Retentions {
     pub(crate) audit: Retention,
 }
 
-/// Starts the cleanup task, which runs until `stop`.
+/// Starts the cleanup task, which runs until `stop` is cancelled.
 pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop: CancellationToken) {
     tasks.spawn(async move {
         let mut trimmed: Option<tokio::time::Instant> = None;
@@ -148,16 +148,16 @@ mod tests {
         stores.directory.delete_domain(&name).await.expect("deleted");
         remove_accounts(&stores).await.expect("removed");
         let inbox = "INBOX".parse().expect("a name");
-        assert!(stores.mail.mailbox(ann.id, &inbox).await.is_err(), "its mailboxes cannot be read any more");
+        assert!(stores.mail.mailbox(ann.id, &inbox).await.is_err(), "the mailboxes must be unreadable");
         stores.mail.run_due_tasks(Timestamp::now()).await.expect("works");
         let left = stores.mail.mailboxes(ann.id).await;
-        assert!(left.is_err() || left.is_ok_and(|left| left.is_empty()), "the mail is removed");
+        assert!(left.is_err() || left.is_ok_and(|left| left.is_empty()), "the mail must be removed");
         assert!(stores.directory.deleted_accounts(None, 10).await.expect("lists").is_empty());
-        remove_domains(&stores, Timestamp::now()).await.expect("looked at");
+        remove_domains(&stores, Timestamp::now()).await.expect("cleanup runs");
         assert_eq!(
             stores.directory.deleted_domains().await.expect("lists").len(),
             1,
-            "the key is still kept"
+            "the key must be kept during the retention period"
         );
         let later = Timestamp::now().plus(limits::DOMAIN_KEY_RETENTION);
         remove_domains(&stores, later).await.expect("removed");

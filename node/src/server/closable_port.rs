@@ -80,11 +80,11 @@ mod tests {
                     tokio::task::yield_now().await;
                 }
             };
-            tokio::time::timeout(limits::STORES_CHECK_INTERVAL * 60, changed).await.expect("in time");
+            tokio::time::timeout(limits::STORES_CHECK_INTERVAL * 60, changed).await.expect("no timeout");
         }
         assert!(
             drain.shut_down(limits::STORES_CHECK_INTERVAL * 60).await,
-            "a closed port ends with the server"
+            "the task of a closed port must end at shutdown"
         );
     }
 }

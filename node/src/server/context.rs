@@ -30,10 +30,10 @@ pub struct SessionResources {
     pub health: Readiness,
 }
 
-/// What all listeners share.
+/// The state that all listeners and background tasks of a node share.
 #[derive(Clone)]
 pub struct NodeContext {
-    /// The stores.
+    /// The open stores of this node.
     pub stores: Stores,
     /// Accepts messages. A node has only one `Deliverer`, because it hands new queue entries to the worker.
     pub deliverer: Deliverer,

@@ -53,8 +53,8 @@ async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     }
 }
 
-/// Waits until the only messages left in the holding store are those that could not be handed over because
-/// they were refused. Returns whether the holding store is empty.
+/// Waits until every message in the holding store has been either handed over or refused. Refused messages
+/// stay in the store. Returns whether the holding store is empty.
 async fn emptied(mx: &BackupMx) -> bool {
     loop {
         match mx.store().counts().await {

@@ -17,7 +17,7 @@ use crate::limits;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Starts the task, which runs until `stop`. `notices` sends the warnings.
+/// Starts the upkeep task, which runs until `stop` is cancelled. `notices` sends the quota warnings.
 pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, stop: CancellationToken) {
     tasks.spawn(async move {
         let work = async {
@@ -159,6 +159,6 @@ mod tests {
         assert_eq!(left(29).await, [3, 3]);
         assert_eq!(left(31).await, [1, 3]);
         assert!(begin_day(&stores.mail_db).await.expect("stored").is_some());
-        assert_eq!(begin_day(&stores.mail_db).await.expect("stored"), None, "another node has begun");
+        assert_eq!(begin_day(&stores.mail_db).await.expect("stored"), None, "today's run is already claimed");
     }
 }

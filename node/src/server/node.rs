@@ -274,8 +274,8 @@ impl NodeStart<'_> {
         cluster.as_ref().map(|cluster| BackupParts { config, cluster, sessions, clients })
     }
 
-    /// Opens the stores, and starts the backup MX if `may_be_backup` and this node turns out to be in a
-    /// backup region.
+    /// Opens the stores. Also starts the backup MX if `may_be_backup` is set and this node is in a backup
+    /// region.
     async fn open_stores(&self, may_be_backup: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
         let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
         self.sessions.health.set_startup_phase("opening the stores");

@@ -167,7 +167,7 @@ fn commit_obstacle(silence: Duration) -> Option<Cow<'static, str>> {
     (silence >= limits::COMMIT_ANSWER_TIMEOUT).then(text)
 }
 
-/// Returns the message saying that the node is waiting for the quorum of a Raft group.
+/// Returns the reason that a node gives while it waits for the quorum of a Raft group.
 pub fn no_quorum(group: &str) -> String {
     format!("waiting for a quorum of the Raft group {group}")
 }
@@ -189,7 +189,7 @@ mod tests {
         assert_eq!(health.obstacle().as_deref(), Some("starting"));
         health.set_startup_phase(no_quorum("mail"));
         assert_eq!(health.obstacle().as_deref(), Some("waiting for a quorum of the Raft group mail"));
-        assert!(health.log_change(true), "a starting node does not count as unavailable storage");
+        assert!(health.log_change(true), "startup must not be logged as a storage outage");
         health.serving();
         health.set_startup_phase("too late");
         assert!(health.is_ready());

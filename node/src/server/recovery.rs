@@ -98,9 +98,9 @@ mod tests {
         stores.mail.delete_account(cai).await.expect("deleted");
         skip_lost_ids(&stores).await.expect("nothing was lost");
         assert!(stores.mail.mailboxes(bob).await.is_err());
-        record_data_loss(&stores.mail_db).await.expect("noted");
+        record_data_loss(&stores.mail_db).await.expect("recorded");
         let before = stores.mail.mailboxes(ann.id).await.expect("lists");
-        skip_lost_ids(&stores).await.expect("mends");
+        skip_lost_ids(&stores).await.expect("recovers");
         assert_eq!(stores.mail.mailboxes(ann.id).await.expect("lists"), before);
         assert_eq!(stores.mail.mailboxes(bob).await.expect("lists").len(), before.len());
         assert!(stores.directory.account(cai).await.expect("reads").is_none());

@@ -30,7 +30,7 @@ struct Inner {
     running: Mutex<()>,
 }
 
-/// What a merge has added, or would add.
+/// The mail that a merge has added, or that it would add in a dry run.
 #[derive(Default)]
 pub(crate) struct MergeReport {
     /// Each mailbox that received messages in the former primary region, with the address of its account.
@@ -57,7 +57,7 @@ impl RegionMerge {
     ) -> Result<MergeReport> {
         let Inner { config, cluster, running, .. } = &*self.0;
         let Ok(_running) = running.try_lock() else {
-            return Err(Error::Overloaded("this node merges a region already".into()));
+            return Err(Error::Overloaded("a region merge is already running on this node".into()));
         };
         let node = FormerNode::open(config, cluster, data).await;
         let node = node.map_err(|error| Error::Invalid(format!("{error:#}").into()))?;

@@ -25,7 +25,7 @@ use crate::{cluster_key, limits};
 pub struct Stores {
     /// Database of mailboxes, bodies and queue.
     pub mail_db: Database,
-    /// Database of the directory; on a single server the same one.
+    /// Database of the directory. Without a Raft cluster, this is the same database as `mail_db`.
     pub directory_db: Database,
     /// Message bodies.
     pub bodies: BodyStore,
@@ -40,7 +40,7 @@ pub struct Stores {
 }
 
 impl Stores {
-    /// Opens all stores, and recovers what an earlier run left.
+    /// Opens all stores, and recovers the state that the previous run left behind.
     pub(super) async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
         refuse_to_serve(&metadata.database).await?;
         let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
@@ -149,8 +149,8 @@ async fn open_foundationdb(_: &Config) -> sterna_storage::Result<Database> {
     Err(Error::Invalid(crate::config::NO_FOUNDATIONDB.into()))
 }
 
-/// Opens the storage for message bodies. If the bucket is unavailable, the start continues and the bucket is
-/// checked later; an error that only an operator can fix, such as wrong credentials, ends the start.
+/// Opens the storage for message bodies. If the bucket is unavailable, startup continues and the bucket is
+/// checked later. An error that only an operator can fix, such as wrong credentials, aborts the startup.
 async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<BodyStore> {
     let mut settings = BodyStoreConfig {
         single_node: metadata.sole_node,

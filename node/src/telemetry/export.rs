@@ -77,7 +77,8 @@ impl SpanExport {
     }
 }
 
-/// The collector. The exporting thread has no async runtime, so requests run in the server's runtime.
+/// HTTP client for the collector. The exporting thread has no async runtime, so requests run in the server's
+/// runtime.
 #[derive(Debug)]
 struct Collector {
     client: reqwest::Client,

@@ -63,7 +63,8 @@ impl Destinations {
         !self.special.iter().any(|network| network.contains(address))
     }
 
-    /// Parses a URL, or says what is wrong with it. A host name must still be checked each time that it is resolved.
+    /// Parses a URL. The error says what is wrong with it. If the URL has a host name, its addresses must
+    /// still be checked each time the name is resolved.
     pub(super) fn parse(&self, text: &str) -> Result<Url, &'static str> {
         if text.len() > limits::PUSH_URL_OCTETS {
             return Err("the URL is too long");
@@ -71,7 +72,7 @@ impl Destinations {
         let url = Url::parse(text).ok().filter(|_| text.starts_with("https://"));
         let url = url.ok_or("the URL must be valid and begin with https://")?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("the URL must contain no login");
+            return Err("the URL must not contain a user name or password");
         }
         let is_allowed = match url.host() {
             Some(Host::Domain(_)) => true,

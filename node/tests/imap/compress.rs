@@ -46,7 +46,7 @@ impl Compressed {
             let mut octets = [0; 777];
             let read = tokio::time::timeout(TIMEOUT, self.socket.read(&mut octets)).await;
             let mut rest = &octets[..read.expect("the server answers").expect("connected")];
-            assert!(!rest.is_empty(), "the server closed the connection");
+            assert!(!rest.is_empty(), "the server closed the connection unexpectedly");
             while !rest.is_empty() {
                 let before = self.inflate.total_in();
                 self.text.reserve(64 * 1024);

@@ -189,7 +189,7 @@ async fn idle_sessions_end_on_account_change_or_shutdown() {
 
     let mut second = node.connect().await;
     second.line().await.expect("a greeting");
-    assert!(node.context.drain.shut_down(TIMEOUT).await, "all sessions end before the timeout");
+    assert!(node.context.drain.shut_down(TIMEOUT).await, "all sessions must end before the timeout");
     assert_eq!(second.line().await.as_deref(), Some("* BYE The server is going down; connect again"));
     assert_eq!(second.line().await, None);
 }

@@ -23,7 +23,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::transcript_format::printable;
 
-/// Longer than any response takes on a busy machine.
+/// Timeout for a response. It is longer than any response takes on a busy machine.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PASSWORD: &str = "correct horse";

@@ -1,5 +1,5 @@
-//! Reads the transcripts in `node/tests/transcripts/imap`. `cluster-tests` includes this file too, to play them against
-//! the real binary.
+//! Reads the transcripts in `node/tests/transcripts/imap`. `cluster-tests` includes this file too, to play
+//! the transcripts against the real binary.
 //!
 //! Lines of a transcript: `#` is a comment. `C:` is what the client sends, with Rust's escapes and CR LF at
 //! the end (`C+:` without); `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX. `S:` is exactly what the

@@ -26,7 +26,7 @@ impl Player<'_> {
             }
             self.clients.insert(number, client);
         }
-        self.clients.get_mut(&number).expect("just made")
+        self.clients.get_mut(&number).expect("just inserted")
     }
 
     async fn expect(&mut self, at: usize, number: u32, expected: &str) {
@@ -53,7 +53,7 @@ impl Player<'_> {
             client.send(b"end CAPABILITY\r\n").await;
             let line = client.line().await.unwrap_or_default();
             if !line.starts_with("* CAPABILITY ") {
-                self.failures.push(format!("{}: more came than expected: {line}", self.name));
+                self.failures.push(format!("{}: unexpected extra response: {line}", self.name));
             }
         }
         self.failures

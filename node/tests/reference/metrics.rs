@@ -7,7 +7,7 @@ use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, Share
 
 use super::page::{compare, row};
 
-/// What is known of a metric.
+/// The type, description and labels of a metric.
 #[derive(Default)]
 struct Metric {
     kind: &'static str,

@@ -110,7 +110,7 @@ fn reference_page_of_replies_is_current() {
         ("POP3", documented("pop3", "-ERR")),
         ("ManageSieve", documented("managesieve", "NO")),
     ] {
-        assert!(replies.len() > 3, "{heading}: the source has another form: {replies:?}");
+        assert!(replies.len() > 3, "{heading}: the patterns match too few replies: {replies:?}");
         page += &format!("\n## {heading}\n\n{}{}", row(&["reply", "text"]), row(&["---"; 2]));
         for (code, texts) in replies {
             page += &row(&[&format!("`{code}`"), &texts.into_iter().collect::<Vec<_>>().join("; ")]);

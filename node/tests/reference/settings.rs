@@ -70,7 +70,7 @@ fn accepted(heading: &str) -> BTreeSet<String> {
         Config::parse(&format!("{heading}\nno_such_setting = 1\n")).expect_err("an unknown setting").errors;
     let message =
         errors.into_iter().map(|error| error.message).find(|message| message.contains("no_such_setting"));
-    let message = message.unwrap_or_else(|| panic!("{heading} does not name its settings"));
+    let message = message.unwrap_or_else(|| panic!("the error for {heading} lists no settings"));
     message.split('`').skip(3).step_by(2).map(str::to_owned).collect()
 }
 

@@ -43,7 +43,7 @@ impl LoadedLibrary {
     /// Makes the `foundationdb` crate use this library. Call it only once per process.
     pub(crate) fn install(self) {
         std::mem::forget(self.library);
-        assert!(FUNCTIONS.set(self.functions).is_ok(), "a library is installed once");
+        assert!(FUNCTIONS.set(self.functions).is_ok(), "only one library can be installed");
     }
 }
 

@@ -22,7 +22,7 @@ pub enum StartError {
     /// The library is missing or is not FoundationDB's.
     #[error(
         "FoundationDB's client library cannot be loaded: {reason}. Looked for: {looked_for}. Install the \
-         package foundationdb-clients, version 7.3 or later (its file is {LIBRARY}), or name the file"
+         package foundationdb-clients, version 7.3 or later (its file is {LIBRARY}), or configure its path"
     )]
     Missing {
         /// Path of the file, or the name under which the system searched for the library.

@@ -19,7 +19,7 @@ const CACHE_OCTETS: u64 = 4 << 20;
 pub struct BackupContents {
     /// Summary of the backup's content.
     pub summary: BackupSummary,
-    /// Its metadata.
+    /// The metadata in the backup.
     pub databases: InstallationDatabases,
     /// Mailboxes.
     pub mail: MailStore,
@@ -52,10 +52,10 @@ impl BackupTarget {
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
         let times = self.times().await?;
         let found = times.into_iter().rfind(|time| at.is_none_or(|at| time.as_secs() <= at.as_secs()));
-        let found = found.ok_or_else(|| Error::NotFound("a backup of that time or earlier".into()))?;
+        let found = found.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
         let manifest = self.manifest(found).await?;
         if manifest.data_format > DataFormat::CURRENT {
-            return Err(Error::Invalid("the backup was made by a newer release: use that one".into()));
+            return Err(Error::Invalid("the backup was made by a newer release: use that release".into()));
         }
         let mail = Database::new(BackupEngine::open(self, manifest.mail).await?);
         let config = Database::new(BackupEngine::open(self, manifest.directory).await?);

@@ -27,7 +27,7 @@ impl BackupLease {
                 tokio::time::sleep(RENEW_INTERVAL).await;
             }
         }
-        Err(Error::Overloaded("another node makes a backup".into()))
+        Err(Error::Overloaded("another node is making a backup".into()))
     }
 
     /// Runs the work and renews the lease meanwhile. Cancels the work if the lease is lost.
@@ -50,7 +50,7 @@ impl BackupLease {
             }
         };
         if let Err(error) = self.0.release().await {
-            tracing::debug!(%error, "releasing the lease for backups failed, it expires");
+            tracing::debug!(%error, "cannot release the backup lease, it will expire");
         }
         outcome
     }

@@ -12,8 +12,8 @@ use crate::kv::{Database, RangeOptions, Transaction};
 use crate::limits::BACKUP_WHOLE_OCTETS;
 use crate::{Error, Result};
 
-/// How errors of a backup refer to its target.
-pub(super) const BACKUP_TARGET: &str = "the target of backups";
+/// The name that error messages use for the target of a backup.
+pub(super) const BACKUP_TARGET: &str = "the backup target";
 
 /// Copies objects to one target. Only one copier may exist for each target and database.
 pub(crate) struct RecordedCopier {

@@ -82,7 +82,7 @@ struct Folder {
     now: Option<MailboxId>,
 }
 
-/// What to do with a message of the backup if no current message of the account has the same body.
+/// The state of a message in the backup whose body matches no current message of the account.
 enum MessageState {
     Missing,
     /// An earlier restore has already added the message.

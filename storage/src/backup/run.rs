@@ -26,9 +26,9 @@ use crate::{Error, Result};
 /// The installation to back up.
 #[derive(Clone)]
 pub struct BackupSource {
-    /// Its metadata.
+    /// The installation's metadata.
     pub databases: InstallationDatabases,
-    /// Its message bodies.
+    /// The installation's message bodies.
     pub bodies: Bucket,
 }
 
@@ -41,9 +41,9 @@ pub enum BackupProgress {
     Objects(u64),
 }
 
-/// One backup.
+/// The parameters of one backup run.
 pub struct BackupRun<'a> {
-    /// What is copied.
+    /// The installation that is backed up.
     pub source: &'a BackupSource,
     /// The bucket or folder that receives the backup.
     pub target: &'a BackupTarget,

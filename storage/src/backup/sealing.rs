@@ -66,12 +66,12 @@ impl BackupKey {
         Ok([&MAGIC[..], &sealed::seal(&self.encryption, context, &plain)].concat().into())
     }
 
-    /// Returns the content of a sealed object. `Corrupt` if it was altered, or encrypted with another cluster key
-    /// or for another object.
+    /// Returns the content of a sealed object. Fails with `Corrupt` if the object was altered, or was
+    /// encrypted with another cluster key or another `context`.
     pub(super) fn open(&self, context: &[u8], octets: &[u8]) -> Result<Bytes> {
         let corrupt = |what: &'static str| Error::Corrupt(what.into());
         let Some(rest) = octets.strip_prefix(MAGIC) else {
-            return Err(corrupt("not an object of a backup, or one of a newer release"));
+            return Err(corrupt("it is not a backup object, or a newer release wrote it"));
         };
         let plain = sealed::open(&self.encryption, context, rest)
             .ok_or_else(|| corrupt("it is damaged, or encrypted with another cluster key"))?;

@@ -102,7 +102,7 @@ mod tests {
         ) {
             let mut read = BTreeMap::new();
             for chunk in cut(&pairs) {
-                let decoded = decode_pairs(chunk.content.into()).expect("own form");
+                let decoded = decode_pairs(chunk.content.into()).expect("the chunk decodes");
                 prop_assert_eq!(&decoded[0].0, &chunk.first);
                 read.extend(decoded.into_iter().map(|(key, value)| (key.to_vec(), value.to_vec())));
             }

@@ -2,8 +2,8 @@
 //!
 //! | object | content |
 //! | --- | --- |
-//! | `backup` | marker: the installation that these backups are of |
-//! | `backups/TIME` | manifest of a complete backup, named by the seconds of its time |
+//! | `backup` | marker that names the installation to which these backups belong |
+//! | `backups/TIME` | manifest of a complete backup, named by its time in seconds since 1970 |
 //! | `metadata/HASH` | piece of a table, or list of its pieces |
 //! | `segments/…`, `bodies/…` | the same objects as in the storage of bodies |
 //! | `unfinished/NUMBER` | objects that a running or interrupted backup has copied |
@@ -106,14 +106,14 @@ impl BackupTarget {
         }
         if is_known {
             let text = format!(
-                "{name} has no backups any more: is it mounted? If they were removed on purpose, run `sterna backup run --new-target`"
+                "{name} no longer contains backups: is it mounted? If they were removed on purpose, run `sterna backup run --new-target`"
             );
             return Err(Error::Invalid(text.into()));
         }
         let is_used = self.objects.mark().await?.is_some();
         for folder in ObjectName::FOLDERS.into_iter().chain([METADATA, BACKUPS]) {
             if is_used || self.objects.list(folder).try_next().await?.is_some() {
-                let text = format!("{name} is not empty, and contains no backups: choose another one");
+                let text = format!("{name} is not empty, and contains no backups: choose another target");
                 return Err(Error::Invalid(text.into()));
             }
         }
@@ -193,7 +193,7 @@ impl BackupTarget {
         match self.key.id(&content) == id {
             true => Ok(content),
             false => {
-                Err(Error::Corrupt(format!("object {path} has other content than its name says").into()))
+                Err(Error::Corrupt(format!("object {path} does not match the hash in its name").into()))
             }
         }
     }

@@ -264,7 +264,7 @@ async fn interrupted_backup_continues() {
     tokio::select! {
         biased;
         () = cut.notified() => {}
-        _ = run => panic!("the backup was to be interrupted"),
+        _ = run => panic!("the backup finished before it was interrupted"),
     }
     assert!(home.target.times().await.expect("lists").is_empty());
     let summary = home.back_up().await;
@@ -288,7 +288,7 @@ async fn verification_names_damaged_objects() {
     let mut octets = std::fs::read(&body).expect("reads");
     octets[1000] ^= 1;
     std::fs::write(&body, octets).expect("writes");
-    assert_eq!(home.problems(true).await, Vec::<String>::new(), "the length is right");
+    assert_eq!(home.problems(true).await, Vec::<String>::new(), "a quick check compares only lengths");
     let problems = home.problems(false).await;
     assert!(problems.len() == 1 && problems[0].contains(&name(&body)), "{problems:?}");
     std::fs::remove_file(&body).expect("removed");

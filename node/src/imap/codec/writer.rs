@@ -118,7 +118,7 @@ mod tests {
                 let mut out = Vec::new();
                 write(&mut out, &octets);
                 let mut cursor = Cursor::new(&out);
-                let read = cursor.astring().expect("own text");
+                let read = cursor.astring().expect("the written string parses");
                 prop_assert_eq!(read.as_ref(), &octets[..]);
                 prop_assert!(cursor.is_at_end());
             }

@@ -85,7 +85,7 @@ impl Column {
         merged.values.reserve_exact(self.values.len() + added.values.len());
         let mut kept = (0..self.len()).filter(|at| keep(self.uids[*at])).peekable();
         let mut new = (0..added.len()).peekable();
-        // Former rank and new position of each message.
+        // The former rank and the new position of each message. An unranked message gets `u32::MAX`.
         let mut order = Vec::new();
         loop {
             let is_next = |at: &usize| new.peek().is_none_or(|new| self.uids[*at] < added.uids[*new]);

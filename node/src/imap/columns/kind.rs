@@ -18,7 +18,7 @@ pub(in crate::imap) enum ColumnKind {
     /// Sort keys, encoded so that they can be compared as octet strings. Dates and sizes are decoded with
     /// [`number_of`].
     Sort(SortKey),
-    /// The texts of a field as SEARCH sees them, read with [`texts_of`].
+    /// The texts of a header field, in the form that SEARCH compares. They are decoded with [`texts_of`].
     Field(EnvelopeField),
     /// The data needed for threading, decoded with [`ThreadMessage::decode`].
     Thread,
@@ -78,7 +78,7 @@ fn push_number(out: &mut Vec<u8>, number: i64) {
 
 /// Returns the date or size with which a value begins.
 pub(in crate::imap) fn number_of(value: &[u8]) -> i64 {
-    i64::from_be_bytes(*value.first_chunk().expect("a number was written")) ^ i64::MIN
+    i64::from_be_bytes(*value.first_chunk().expect("the value begins with a number")) ^ i64::MIN
 }
 
 impl EnvelopeField {

@@ -1,5 +1,6 @@
-//! Receives the messages of APPEND and REPLACE: checks the command before each message is sent, reserves memory from
-//! the node's budget, replaces bare LF by CR LF, and passes the messages to the command.
+//! Receives the messages of APPEND and REPLACE. The command is checked before the client sends each message.
+//! The message is read into memory from the node's budget, and its bare LFs are replaced by CR LF. Finally,
+//! all messages are passed to the command.
 
 use bytes::{Buf as _, Bytes};
 use sterna_gateway::metrics;
@@ -19,7 +20,7 @@ use crate::imap::session::State;
 use crate::limits;
 use crate::line_ends::{bare_line_feeds, with_line_ends};
 
-/// What follows a message.
+/// What follows a message in an APPEND command.
 pub(super) enum Next {
     /// The command is complete.
     End,
@@ -105,7 +106,7 @@ impl ImapConnection {
         }
     }
 
-    /// Receives a message that is one literal.
+    /// Receives a message that the client sends as a single literal.
     async fn receive_whole(
         &mut self,
         literal: LiteralHead,

@@ -12,7 +12,7 @@ use crate::imap::codec::frame::{LiteralHead, literal_opening};
 use crate::imap::response::{CommandError, StatusResponse};
 use crate::limits;
 
-/// The message, and what follows it in the command.
+/// The composed message, its memory reservation, and what follows the message in the command.
 pub(super) type Composed = (Bytes, Reservation, Next);
 
 /// Why the message was refused. The rest of the command has been read.

@@ -69,9 +69,9 @@ pub(super) struct ImapConnection {
     /// Number of errors since the last successful command. Successful commands before login do not reset it.
     errors: u32,
     pub(super) failed_logins: u32,
-    /// Version of the directory when the account was last checked.
+    /// The version that the directory had when the account was last checked.
     pub(super) directory_version: u64,
-    /// Watches of the mailboxes that NOTIFY has named.
+    /// Watches on the mailboxes that the client has named in NOTIFY.
     // The mutex is never locked. It only makes the connection `Sync`, so that references to the connection
     // can be shared.
     pub(super) watches: Option<Box<Mutex<Watches>>>,
@@ -245,7 +245,7 @@ impl ImapConnection {
         Ok(Some(line))
     }
 
-    /// Reads and drops this many octets.
+    /// Reads and drops the next `octets` octets of input.
     pub(super) async fn discard(&mut self, octets: u64, deadline: Instant) -> Result<(), CloseReason> {
         let mut left = octets;
         loop {

@@ -98,14 +98,14 @@ impl ImapConnection {
         self.session.selected.as_deref().is_some_and(|selected| selected.path.is_shared())
     }
 
-    /// Returns a future that completes when the user's rights on the open mailbox may have changed; `None` if the store
-    /// does not answer.
+    /// Returns a future that completes when the user's rights on the open mailbox may have changed. Returns
+    /// `None` if the watch cannot be set.
     async fn watch_rights(&self) -> Option<Watch> {
         let selected = self.session.selected.as_deref()?;
         self.context.store.watch_acls(selected.path.account).await.ok()
     }
 
-    /// Sends what has changed. Returns `false` if the mailbox could not be read.
+    /// Sends the changes of the open mailbox to the client. Returns `false` if the mailbox could not be read.
     async fn tell_changes(&mut self, tag: &str) -> Result<bool, CloseReason> {
         let sent = Box::pin(async {
             let mut call = self.call(tag);

@@ -65,8 +65,8 @@ impl ImapConnection {
         }
     }
 
-    /// Sends what has changed. Returns `false` if the store did not answer; `due` then contains the targets
-    /// that are still to be reported.
+    /// Sends notifications of all changes. Returns `false` if the store could not be read. In that case,
+    /// `due` contains the targets that have not been reported yet.
     async fn send_notifications(
         &mut self,
         watches: &mut Watches,

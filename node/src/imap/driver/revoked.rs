@@ -1,4 +1,4 @@
-//! Closes the sessions of an account that was disabled or deleted, or that got a new password.
+//! Closes a session if its account was disabled or deleted, or the account's password was changed.
 
 use super::connection::{CloseReason, ImapConnection, bye};
 use sterna_gateway::login::session_validity::{self, SessionValidity};

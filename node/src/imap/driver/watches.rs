@@ -1,5 +1,5 @@
-//! Watches of the mailboxes that a client observes by NOTIFY. The watches last as long as the connection
-//! does.
+//! Watches on the mailboxes for which a client has requested notifications with NOTIFY. The watches last as
+//! long as the connection does.
 
 use std::collections::HashSet;
 use std::time::Duration;

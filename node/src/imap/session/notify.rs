@@ -12,15 +12,15 @@ use crate::imap::codec::notify::{Events, SelectedEvents};
 pub struct Notify {
     /// Requested events for the open mailbox; `None` if the client wants no such events.
     pub selected: Option<SelectedEvents>,
-    /// Events of other mailboxes.
+    /// Requested events for the mailboxes that are not open.
     pub groups: Vec<Group>,
     /// What the client knows about each mailbox name.
     pub known: BTreeMap<MailboxName, KnownMailbox>,
-    /// Annotations of the server that the client knows.
+    /// The server annotations that the client knows.
     pub server_metadata: Vec<KnownAnnotation>,
     /// Mailbox names that this client has changed itself. A client is not notified of its own changes.
     pub own_changes: HashSet<String>,
-    /// The lowest UID of the open mailbox for which the requested data items were not sent yet.
+    /// The lowest UID in the open mailbox for which the requested data items have not been sent yet.
     pub next_uid: u32,
 }
 
@@ -50,7 +50,7 @@ pub type KnownAnnotation = (String, u64);
 /// What a client knows about a mailbox name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct KnownMailbox {
-    /// The mailbox; `None` if the name is only a subscription or a superior of other mailboxes.
+    /// The mailbox; `None` if the name exists only as a subscription or as a parent of other mailboxes.
     pub mailbox: Option<MailboxKey>,
     /// The user's rights on the mailbox.
     pub rights: Rights,

@@ -31,8 +31,8 @@ pub struct Selected {
     /// The snapshot that the client knows. Every sequence number that the client uses is a position in this
     /// snapshot.
     pub client_view: Arc<Snapshot>,
-    /// The client knows of all changes up to this MODSEQ. It is lower than the MODSEQ of `client_view` while
-    /// EXPUNGE responses are deferred.
+    /// The client knows of all changes up to this MODSEQ. While EXPUNGE responses are deferred, this value is
+    /// lower than the MODSEQ of `client_view`.
     pub complete_modseq: ModSeq,
     /// Whether the mailbox was opened by EXAMINE.
     pub read_only: bool,
@@ -141,8 +141,8 @@ impl Selected {
         out.extend_from_slice(b")\r\n");
     }
 
-    /// Resolves the set of a command to UIDs. Returns `BAD` for sequence numbers that do not exist (RFC 9051
-    /// §9 `seq-number`); UIDs need not exist.
+    /// Resolves a command's sequence set to UIDs. Returns `BAD` for sequence numbers that do not exist
+    /// (RFC 9051 §9 `seq-number`); UIDs need not exist.
     pub fn resolve_set(&self, set: &SequenceSet, uid: bool) -> Result<UidSet, StatusResponse> {
         if *set == SequenceSet::Saved {
             return Ok(UidSet::clone(&self.saved_result));
@@ -178,7 +178,7 @@ fn untagged(out: &mut Vec<u8>, number: u32, rest: &[u8]) {
     out.extend_from_slice(rest);
 }
 
-/// Writes `* FLAGS (…)`: the flags that can be set in the mailbox.
+/// Writes `* FLAGS (…)`: all system flags, and the keywords of the mailbox.
 pub fn write_flags_response(out: &mut Vec<u8>, snapshot: &Snapshot) {
     out.extend_from_slice(b"* FLAGS (");
     write_all_flags(out, snapshot, FlagMask::ALL);

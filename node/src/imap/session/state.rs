@@ -45,14 +45,14 @@ impl Session {
         }
     }
 
-    /// Returns the account. Call it only after [`Self::check_allowed`] has accepted a command that needs a
+    /// Returns the account. Call this only after [`Self::check_allowed`] has accepted a command that needs a
     /// login.
     pub fn account(&self) -> &Arc<Account> {
         self.account.as_ref().expect("commands that need an account are refused before login")
     }
 
-    /// Returns the open mailbox. Call it only after [`Self::check_allowed`] has accepted a command that needs
-    /// an open mailbox.
+    /// Returns the open mailbox. Call this only after [`Self::check_allowed`] has accepted a command that
+    /// needs an open mailbox.
     pub fn selected(&mut self) -> &mut Selected {
         self.selected.as_mut().expect("commands that need a mailbox are refused before one is open")
     }

@@ -16,11 +16,11 @@ pub(super) fn decode_name(name: String) -> String {
     decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name)
 }
 
-/// Everything that is imported, and the number of server-wide rules, which are not imported.
+/// The contents of a backup that are imported. Server-wide rules are not imported, and are only counted.
 #[derive(Debug, Default)]
 pub(crate) struct Backup {
     pub(crate) domains: Vec<Domain>,
-    /// Each folder comes after its superior.
+    /// The public folders. Each folder comes after its parent.
     pub(crate) public_folders: Vec<Folder>,
     pub(crate) groups: Vec<Group>,
     pub(crate) naming: Naming,

@@ -1,5 +1,5 @@
-//! A backup of hMailServer: `hMailServerBackup.xml` lists domains, accounts, folders and messages, and the data folder has
-//! a file for each message.
+//! A backup of hMailServer as a source of mail. `hMailServerBackup.xml` lists domains, accounts, folders and
+//! messages. The data folder has a file for each message.
 //!
 //! Reading order: `attributes`, `rule` and `backup` (the contents of the XML file), `xml` (reads the file),
 //! `source` (the mail of one account), `sieve` (translates an account's rules into a script), `rights`

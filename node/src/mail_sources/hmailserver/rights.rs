@@ -9,7 +9,7 @@ use sterna_storage::mailstore::Rights;
 
 use super::backup::{Folder, Group, Holder};
 
-/// Rights, keyed by the user and by whether the entry denies the rights. The user is an address in lower
+/// ACL entries, keyed by the user and by whether the entry denies its rights. The user is an address in lower
 /// case, or `anyone`.
 pub(crate) type Entries = BTreeMap<(String, bool), Rights>;
 
@@ -44,7 +44,7 @@ pub(crate) fn public_rights(
     let mut entries = Entries::from([(("anyone".to_owned(), false), anyone)]);
     for (address, rights) in &named {
         if !accounts.contains(address) {
-            left_out.push(format!("rights of {address:?}: it is no account here"));
+            left_out.push(format!("rights of {address:?}: no such account here"));
             continue;
         }
         entries.insert((address.clone(), false), *rights);

@@ -1,5 +1,6 @@
-//! Translates the rules of an account into a Sieve script. hMailServer decides only after the last rule where a message
-//! goes, so the rules set variables, and the end of the script files or discards the message.
+//! Translates the rules of an account into a Sieve script. hMailServer decides where a message goes only
+//! after the last rule has run. The translated rules therefore only set variables, and the end of the script
+//! files or discards the message.
 
 use sterna_gateway::sieve::Script;
 
@@ -31,8 +32,8 @@ pub(crate) struct Translation {
     pub(crate) script: Option<String>,
     /// Each rule that is missing from the script, with the reason.
     pub(crate) left_out: Vec<String>,
-    /// Whether the script may delete or forward mail that hMailServer left alone. That can happen if a rule
-    /// that could not be translated used to keep such mail from reaching later rules.
+    /// Whether the script may delete or forward mail that hMailServer left alone. This can happen if an
+    /// untranslated rule has the action `Stop`, and a later rule deletes or forwards mail.
     pub(crate) needs_review: bool,
 }
 
@@ -90,8 +91,8 @@ fn translate_rule(rule: &Rule, folders: &Folders<'_>, may_have_stopped: bool) ->
         }
     }
     text += "}\n";
-    // Parsing the script finds invalid field names, and regular expressions that only hMailServer's library,
-    // Boost, understands.
+    // Parsing the script detects invalid field names, and regular expressions that only Boost supports. Boost
+    // is the library that hMailServer uses.
     match Script::parse(&[BEGINNING, &text].concat()) {
         Ok(_) => Ok(text),
         Err(error) => Err(error.reason),

@@ -34,7 +34,7 @@ impl DataFolder {
         Ok(Self { domains: entries(path)?, homes: HashMap::new() })
     }
 
-    /// Finds the files of an account, which are `DOMAIN/LOCAL PART/XX/NAME`.
+    /// Finds the files of an account. Their paths have the form `DOMAIN/LOCAL PART/XX/NAME`.
     pub(crate) fn account<'a>(
         &mut self,
         address: &str,
@@ -50,7 +50,7 @@ impl DataFolder {
         HMailAccount::open(folders, self.homes.get(domain).and_then(|homes| homes.get(local_part)))
     }
 
-    /// Finds the files of the public folders, which are `#Public/XX/NAME`.
+    /// Finds the files of the public folders. Their paths have the form `#Public/XX/NAME`.
     pub(crate) fn public<'a>(&self, folders: &'a [Folder]) -> anyhow::Result<HMailAccount<'a>> {
         HMailAccount::open(folders, self.domains.get("#public"))
     }
@@ -150,7 +150,7 @@ fn entries(folder: &Path) -> anyhow::Result<Listing> {
     read.with_context(|| format!("reading {}", folder.display()))
 }
 
-/// Returns when a message arrived. The backup has the server's local time without its zone, so the zone is
+/// Returns when a message arrived. The backup has the server's local time without a time zone. The zone is
 /// taken from the newest Received field, which the same server wrote, or else from the Date field.
 fn arrival(created: &str, text: &[u8]) -> Option<Timestamp> {
     let mut numbers = created.split(['-', ' ', ':', '.']).map(str::parse::<u16>);

@@ -57,7 +57,7 @@ fn result(rules: &[String], header: &str) -> String {
         remote_ip: "192.0.2.1",
     };
     let script = Script::parse(&translation.script.expect("a script"));
-    let Ok(done) = run(&[script], &facts, &Answers::default()) else { panic!("it asks a question") };
+    let Ok(done) = run(&[script], &facts, &Answers::default()) else { panic!("unexpected lookup") };
     assert!(matches!(done.results[..], [ScriptResult::Finished(_)]), "{:?}", done.results);
     summary(&done.outcome.actions)
 }

@@ -20,7 +20,7 @@ use crate::limits;
 /// Reads the file, which must already be converted to UTF-8.
 pub(crate) fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
     if input.fill_buf()?.starts_with(b"7z\xbc\xaf") {
-        bail!("it is a 7-Zip archive: unpack it with `7z x`, and name hMailServerBackup.xml");
+        bail!("it is a 7-Zip archive: unpack it with `7z x`, and pass the path of hMailServerBackup.xml");
     }
     let (mut reader, mut buffer, mut parser) = (Reader::from_reader(input), Vec::new(), Parser::default());
     loop {
@@ -67,7 +67,7 @@ impl Parser {
     fn begin(&mut self, element: &BytesStart<'_>) -> anyhow::Result<()> {
         let name = element.name().0;
         if self.open.is_empty() && name != "Backup" {
-            bail!("it is no backup of hMailServer: its first element is {name}, not Backup");
+            bail!("it is not an hMailServer backup: its first element is {name}, not Backup");
         }
         if self.open.len() >= limits::HMAILSERVER_XML_LEVELS {
             bail!("its elements are nested more than {} levels deep", limits::HMAILSERVER_XML_LEVELS);
@@ -123,7 +123,7 @@ impl Parser {
 
     fn finish(mut self) -> anyhow::Result<Backup> {
         if !self.has_root {
-            bail!("it is no backup of hMailServer: it has no XML element");
+            bail!("it is not an hMailServer backup: it has no XML element");
         }
         if !self.open.is_empty() {
             bail!("the file is incomplete: copy it again");
@@ -193,7 +193,7 @@ fn add_to_account(account: &mut Account, within: Open, name: &str, attributes: &
     Open::Other
 }
 
-/// Creates a folder. `levels` are the levels of its superior.
+/// Creates a folder. `levels` are the levels of its parent's name.
 fn folder(mut levels: Vec<String>, attributes: &Attributes) -> Folder {
     levels.push(decode_name(attributes.text("Name")));
     Folder { levels, is_subscribed: attributes.is_set("Subscribed"), ..Folder::default() }
@@ -262,9 +262,9 @@ fn password(attributes: &Attributes) -> Password {
     let text = attributes.text("Password");
     match attributes.number("PasswordEncryption") {
         _ if attributes.is_set("ADActive") => {
-            Password::Unusable("it logs in by Active Directory: set up LDAP")
+            Password::Unusable("the account uses Active Directory: set up LDAP")
         }
-        _ if text.is_empty() => Password::Unusable("it had none"),
+        _ if text.is_empty() => Password::Unusable("the account had no password"),
         0 => Password::Plain(Secret::new(text)),
         1 => Password::Unusable("it is stored with Blowfish: set a new one"),
         3 => Password::Hash(Secret::new(format!("{{HMAILSERVER}}{text}"))),

@@ -85,7 +85,7 @@ pub(super) struct Connection {
     tag: u32,
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
-    /// Number of responses with a literal that were received completely.
+    /// Number of complete responses so far that contained a literal.
     pub(super) texts: u64,
 }
 
@@ -99,7 +99,7 @@ impl Connection {
         let lost = |error: &dyn std::fmt::Display| ImapError::Lost(format!("{context}: {error}"));
         let connect = TcpStream::connect((server.host.as_str(), server.port));
         let socket = timeout(limits::IMPORT_CONNECT_TIMEOUT, connect).await;
-        let socket = socket.map_err(|_| lost(&"no answer"))?.map_err(|error| lost(&error))?;
+        let socket = socket.map_err(|_| lost(&"timed out"))?.map_err(|error| lost(&error))?;
         socket.set_nodelay(true)?;
         let mut connection = Self {
             stream: BufStream::new(Box::new(socket)),
@@ -120,7 +120,7 @@ impl Connection {
         }
         if server.security == Security::Starttls {
             connection.command("STARTTLS", "STARTTLS").await.map_err(|error| match error {
-                ImapError::Refused { text, .. } => ImapError::Final(format!("no STARTTLS: {text}")),
+                ImapError::Refused { text, .. } => ImapError::Final(format!("STARTTLS refused: {text}")),
                 error => error,
             })?;
             connection = connection.start_tls(server).await?;
@@ -142,11 +142,11 @@ impl Connection {
         // Octets that were received before the TLS handshake are dropped with the buffer.
         let handshake = TlsConnector::from(config).connect(name, self.stream.into_inner());
         let stream = timeout(limits::IMPORT_CONNECT_TIMEOUT, handshake).await;
-        let stream = stream.map_err(|_| ImapError::Lost("no answer to the TLS handshake".into()))?;
+        let stream = stream.map_err(|_| ImapError::Lost("the TLS handshake timed out".into()))?;
         let stream = stream.map_err(|error| match error.get_ref() {
             // A retry would find the same invalid certificate.
             Some(_) => ImapError::Final(format!(
-                "TLS with {}: {error}. --authority trusts another CA, --any-certificate any certificate",
+                "TLS with {}: {error}. Use --authority to trust another CA, or --any-certificate",
                 server.host
             )),
             None => ImapError::Lost(format!("TLS with {}: {error}", server.host)),
@@ -178,7 +178,7 @@ impl Connection {
             Err(ImapError::Refused { text, .. })
                 if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
             {
-                Err(ImapError::Lost(format!("{host} accepts no login now: {text}")))
+                Err(ImapError::Lost(format!("{host} refused the login temporarily: {text}")))
             }
             Err(ImapError::Refused { text, .. }) => {
                 Err(ImapError::Final(format!("{host} refused the login of {login}: {text}")))
@@ -214,7 +214,7 @@ impl Connection {
     /// Logs in by XOAUTH2, the only mechanism that both Gmail and Microsoft 365 accept.
     async fn send_token(&mut self, login: &str, file: &Path) -> Result<Untagged, ImapError> {
         if !self.can("AUTH=XOAUTH2") {
-            return Err(ImapError::Final("the server accepts no tokens (XOAUTH2): use a password".into()));
+            return Err(ImapError::Final("the server does not support XOAUTH2: use a password".into()));
         }
         let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
         let octets = Zeroizing::new(std::fs::read(file).map_err(unreadable)?);
@@ -333,7 +333,7 @@ impl Connection {
         while left > 0 {
             let available = within(limits::IMPORT_RESPONSE_TIMEOUT, self.stream.fill_buf()).await?;
             if available.is_empty() {
-                return Err(ImapError::Lost("the server closed the connection within a message".into()));
+                return Err(ImapError::Lost("the server closed the connection during a message".into()));
             }
             let here = available.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             if octets <= self.limit_octets {
@@ -356,6 +356,6 @@ async fn within<T>(limit: Duration, reading: impl Future<Output = io::Result<T>>
 /// Returns a string as a quoted string (RFC 9051 §4.3).
 pub(super) fn quoted(text: &str) -> anyhow::Result<String> {
     let is_valid = !text.contains(['\r', '\n', '\0']);
-    is_valid.then_some(()).context("a mailbox name with a line end")?;
+    is_valid.then_some(()).context("a mailbox name contains CR, LF or NUL")?;
     Ok(format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")))
 }

@@ -73,7 +73,7 @@ impl Session {
                 _ => return Err(error.into()),
             }
             if wait > limits::IMPORT_MAX_BACKOFF {
-                bail!("{error}. Run the command again later: it continues here");
+                bail!("{error}. Run the command again later to resume the import");
             }
             // If standard error is closed, there is nowhere to report the failure.
             let _ = writeln!(io::stderr(), "{error}: trying again in {} s", wait.as_secs());
@@ -90,7 +90,7 @@ impl Session {
             if let Some(opened) = &self.opened {
                 let (uid_validity, _) = examine(&mut connection, &opened.name).await?;
                 if uid_validity != opened.uid_validity {
-                    let text = format!("{} has new UIDs: run the command again", opened.name);
+                    let text = format!("UIDVALIDITY of {} changed: run the command again", opened.name);
                     return Err(ImapError::Final(text));
                 }
             }

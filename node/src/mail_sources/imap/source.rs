@@ -88,7 +88,7 @@ fn sequence_set(numbers: impl Iterator<Item = u32>) -> String {
     for (first, last) in ranges {
         let comma = if text.is_empty() { "" } else { "," };
         let range = if first == last { format!("{first}") } else { format!("{first}:{last}") };
-        write!(text, "{comma}{range}").expect("a String takes all");
+        write!(text, "{comma}{range}").expect("writing to memory cannot fail");
     }
     text
 }

@@ -1,5 +1,5 @@
-//! Dialogues with servers that behave differently from Dovecot: no SASL, prefixes, connections that break
-//! off.
+//! Tests with scripted servers that behave differently from Dovecot: they offer no SASL, and they may drop
+//! the connection or refuse the login.
 
 use std::net::SocketAddr;
 

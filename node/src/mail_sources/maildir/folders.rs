@@ -26,12 +26,12 @@ pub(super) fn find(root: &Path) -> anyhow::Result<Vec<MaildirFolder>> {
     if found.is_empty() {
         if ["mailboxes", "storage"].iter().any(|name| root.join(name).is_dir()) {
             bail!(
-                "{} has Dovecot's format dbox: import it from the running server, by `sterna import imap`",
+                "{} is in Dovecot's dbox format: import it from the running server with `sterna import imap`",
                 root.display()
             );
         }
         bail!(
-            "{} is no Maildir: it has no folder named cur, and none of its folders has one",
+            "{} is not a Maildir: neither it nor any of its folders contains a folder named cur",
             root.display()
         );
     }
@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn other_formats_are_named() {
         let root = tempfile::tempdir().expect("a folder");
-        assert!(find(root.path()).expect_err("empty").to_string().contains("no Maildir"));
+        assert!(find(root.path()).expect_err("empty").to_string().contains("not a Maildir"));
         fs::create_dir_all(root.path().join("mailboxes/INBOX")).expect("made");
         assert!(find(root.path()).expect_err("dbox").to_string().contains("import imap"));
     }

@@ -32,7 +32,7 @@ const ENCODED: [(&[u8], &str); 6] = [
     (b"CRYPTED\x03\x07", "encrypted"),
 ];
 
-/// A Maildir.
+/// A Maildir, with the files and keywords of the folder that is currently open.
 pub(crate) struct Maildir {
     root: PathBuf,
     /// The root with symbolic links resolved.
@@ -94,7 +94,7 @@ impl Maildir {
         if !target.starts_with(&self.real_root) {
             let owner = fs::metadata(&target)?.uid();
             if owner == 0 || owner != fs::metadata(&self.real_root)?.uid() {
-                return Err(io::Error::other("a link to a file of another user, outside the Maildir"));
+                return Err(io::Error::other("the file links to another user's file outside the Maildir"));
             }
         }
         Ok(target)
@@ -267,6 +267,6 @@ mod tests {
         ];
         assert_eq!(read.iter().map(facts).collect::<Vec<_>>(), wanted);
         let again = source.open(0).await.expect("opens");
-        assert_eq!(again[2].identity, listed[2].identity, "a flag changes no identity");
+        assert_eq!(again[2].identity, listed[2].identity, "a flag change must not change the identity");
     }
 }

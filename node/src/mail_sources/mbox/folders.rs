@@ -22,7 +22,7 @@ pub(super) struct MboxFile {
 pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MboxFile>> {
     if !path.is_dir() {
         if !is_mbox(path)? {
-            bail!("{} is no mbox file: its first line does not begin with \"From \"", path.display());
+            bail!("{} is not an mbox file: its first line does not begin with \"From \"", path.display());
         }
         return Ok(vec![MboxFile { levels: vec![level(path)], path: path.into() }]);
     }

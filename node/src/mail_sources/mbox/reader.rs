@@ -107,8 +107,8 @@ impl<R: Read + Seek> Reader<R> {
         Ok(is_field && (is_dated || after_empty))
     }
 
-    /// Reads as many octets of body as the Content-Length field says, provided that the next message or the
-    /// end of the file follows them. In such a body, lines that begin with `From ` are not quoted.
+    /// Reads the body by its Content-Length field. Returns `false` and reads nothing unless the next message
+    /// or the end of the file follows at that length. Such a body does not quote its `From ` lines.
     fn read_by_length(&mut self, message: &mut RawMessage) -> io::Result<bool> {
         let Some(length) = content_length(&message.text).filter(|length| *length <= self.limit_octets) else {
             return Ok(false);

@@ -8,11 +8,11 @@ const QUOTED_OCTETS: usize = 1024;
 /// A response code (RFC 5804 §1.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResponseCode {
-    /// Another command must come first, such as STARTTLS.
+    /// The command needs TLS: send STARTTLS first.
     EncryptNeeded,
-    /// A limit on the size of a script.
+    /// The script is larger than the limit.
     MaxSize,
-    /// A limit on the number of scripts.
+    /// The account already has the maximum number of scripts.
     MaxScripts,
     /// There is no script with that name.
     NonExistent,

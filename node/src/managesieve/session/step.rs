@@ -32,7 +32,7 @@ pub enum LoginRefusal {
     Unavailable,
 }
 
-/// An operation on the account's scripts. The session has already validated its names and script text.
+/// An operation on the account's scripts. The session has already checked the syntax of any script text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptRequest {
     /// Lists all scripts.

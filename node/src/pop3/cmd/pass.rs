@@ -12,7 +12,7 @@ pub(super) fn pass(session: &mut Session, password: &str, output: &mut BytesMut)
     let State::Authorization { user } = &mut session.state else {
         return session.error("command not possible now", output);
     };
-    // PASS is valid only directly after a successful USER.
+    // Each PASS needs a successful USER before it.
     match user.take() {
         None => session.error("USER comes first", output),
         Some(login) => {

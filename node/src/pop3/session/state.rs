@@ -37,7 +37,7 @@ pub struct Session {
 /// Session states of RFC 1939 §3, and the steps of a login.
 #[derive(Debug)]
 pub(in crate::pop3) enum State {
-    /// The AUTHORIZATION state. `user` is the login name if the last command was a successful USER.
+    /// The AUTHORIZATION state. `user` is the login name from a successful USER, until PASS uses it.
     Authorization {
         user: Option<String>,
     },
