@@ -12,7 +12,7 @@ use crate::{Error, Result};
 /// Length of a window. A total covers the current and the previous window.
 const WINDOW_MS: i64 = 60 * 60 * 1000;
 
-/// Counters by key. Cheap to clone.
+/// Handle of the shared counters, which are identified by key. Cheap to clone.
 #[derive(Clone)]
 pub struct SharedCounters {
     database: Database,

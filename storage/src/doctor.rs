@@ -1,4 +1,4 @@
-//! Results of the last run of `sterna doctor` on the server, and the findings that administrators have accepted.
+//! Results of the last `sterna doctor` run on the server, and the findings that administrators have accepted.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -43,7 +43,7 @@ pub struct LastRun {
 pub struct SubjectFindings {
     /// The domain, mail host or server that was checked.
     pub subject: String,
-    /// The findings.
+    /// The results of its checks.
     pub findings: Vec<StoredFinding>,
 }
 
@@ -58,7 +58,7 @@ pub struct StoredFinding {
     pub state: String,
     /// What was found.
     pub text: String,
-    /// What to do.
+    /// How to fix the problem.
     pub cure: String,
     /// Number of runs in a row with this result.
     pub runs: u32,
@@ -124,7 +124,8 @@ impl DoctorStore {
         self.load(&prefix(LAST_RUN)).await
     }
 
-    /// Returns octets that change when a run finishes, a subject is deleted, or the acceptances change.
+    /// Returns an opaque value that changes when a run finishes, a subject is deleted, or the acceptances
+    /// change.
     pub async fn revision(&self) -> Result<Option<Bytes>> {
         self.database.begin().get_snapshot(&prefix(REVISION)).await
     }
@@ -150,7 +151,7 @@ impl DoctorStore {
         self.page(FINDINGS, after, limit).await
     }
 
-    /// Replaces the findings about a subject, and deletes the acceptances with the ids `outdated`. If the
+    /// Replaces the findings about a subject, and deletes the acceptances listed in `outdated`. If the
     /// record would exceed [`limits::VALUE_OCTETS`], findings are dropped from the end of the list.
     pub async fn replace(&self, mut found: SubjectFindings, outdated: &[String]) -> Result<()> {
         let mut value = found.encode();

@@ -50,7 +50,7 @@ pub fn lock_folder(path: &Path) -> Result<File> {
     }
 }
 
-/// Whether the folder's disk has this many free octets, without regard to quotas.
+/// Returns whether the folder's disk has at least `octets` free, ignoring quotas.
 pub(crate) fn disk_has_free(path: &Path, octets: u64) -> bool {
     let is_root = rustix::process::geteuid().is_root();
     let is_enough = |disk: StatVfs| {

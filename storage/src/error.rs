@@ -1,5 +1,5 @@
-//! Error type of the storage layer, sorted by what the caller can do. The layers above map each kind to their
-//! protocol's replies, in one place per protocol.
+//! Error type of the storage layer, classified by what the caller can do. The layers above map each kind to
+//! their protocol's replies, in one place per protocol.
 
 use std::borrow::Cow;
 

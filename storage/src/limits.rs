@@ -17,28 +17,29 @@ pub const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
 /// Memory for the bodies of one COPY to an account of another domain, in octets. Such a COPY encrypts the
 /// bodies again. Bodies longer than `bodies.staging_octets` do not count.
 pub const RESEALED_COPY_OCTETS: usize = 32 << 20;
-/// Maximum entries of an access control list, which is one value.
+/// Maximum entries of an access control list. The list is stored as a single value.
 pub const ACL_ENTRIES: usize = 1_000;
-/// Maximum access control lists that name one user, or one domain. LIST reads all of them.
+/// Maximum access control lists with an entry for the same user or domain. LIST reads all of them.
 pub const GRANTS_PER_USER: usize = 10_000;
 /// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
 /// RFC 5464 §4.1 requires at least ten.
 pub const METADATA_ENTRIES: usize = 100;
-/// Maximum total octets of each such set of annotations, because one transaction reads the whole set.
+/// Maximum total octets of a mailbox's shared annotations, and of each user's annotations. One transaction
+/// reads the whole set.
 pub const METADATA_OCTETS: usize = 1 << 20;
-/// Maximum octets of one annotation, which is one value.
+/// Maximum octets of one annotation. It is stored as a single value.
 pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
-/// A mailbox with fewer unused UIDs gets a new UIDVALIDITY. The margin is far larger than the number of UIDs
-/// that the mailbox can use before a background task has renumbered it.
+/// A mailbox with fewer unused UIDs than this gets a new UIDVALIDITY. The margin is far larger than the
+/// number of UIDs that the mailbox can use up before a background task has renumbered it.
 pub const UIDS_LEFT: u32 = 1 << 24;
-/// Maximum keywords of a mailbox. Their table is one value.
+/// Maximum keywords of a mailbox. The keyword table is stored as a single value.
 pub const KEYWORDS_PER_MAILBOX: usize = 1_000;
 /// Maximum keywords of one message. Whenever one of them changes, all of them are sent to clients.
 pub const KEYWORDS_PER_MESSAGE: usize = 100;
 /// Maximum total octets of a mailbox's keywords, so that their table fits one value.
 pub const KEYWORDS_OCTETS: usize = 80_000;
-/// Longest summary stored with a message, in octets. The store rejects longer ones with `TooLarge`; the
-/// gateway stores none instead, and derives it from the body when needed.
+/// Longest summary stored with a message, in octets. The store rejects a longer summary with `TooLarge`. The
+/// gateway therefore omits such a summary, and derives it from the body when needed.
 pub const SUMMARY_OCTETS: usize = 64 * 1024;
 /// Longest local header of a delivered message, in octets. Stored in the same value as the summary.
 pub const PREFIX_OCTETS: usize = 16 * 1024;
@@ -52,13 +53,13 @@ pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
 /// Maximum commits in a mailbox's change log. For older states QRESYNC returns a superset.
 pub const CHANGE_LOG_COMMITS: usize = 16 * 1024;
-/// A view that lags by more commits reads the whole mailbox again.
+/// A view that lags by more than this many commits reloads the whole mailbox.
 pub const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
 /// A mailbox with at least this many messages gets a checkpoint. Reading fewer records takes a millisecond.
 pub const CHECKPOINT_MESSAGES: u32 = 1024;
-/// UIDs per part of a checkpoint; a change rewrites one part. A part has about 20 octets if its messages
-/// never changed, 16 KiB if each has its own flags and MODSEQ. Smaller in unit tests, so that small mailboxes
-/// have several parts.
+/// UIDs per part of a checkpoint; a change rewrites one part. A part takes about 20 octets if its messages
+/// never changed, and 16 KiB if each message has its own flags and MODSEQ. Smaller in unit tests, so that
+/// small mailboxes have several parts.
 pub const CHECKPOINT_PART_UIDS: u32 = if cfg!(test) { 8 } else { 4096 };
 /// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. A part exceeds it only if it has
 /// thousands of different keyword sets, or in some unit tests.
@@ -79,10 +80,10 @@ pub const CHECKPOINT_MESSAGES_A_COMMIT: u64 = 256;
 pub const PICK_READS: usize = 1_000;
 /// Maximum concurrent reads of one transaction. Each may be a round trip to another node.
 pub const CONCURRENT_READS: usize = 64;
-/// Maximum octets of changes that a view replays. Beyond it the whole mailbox is read again.
+/// Maximum octets of changes that a view replays. With more changes, the view reloads the whole mailbox.
 pub const VIEW_CATCH_UP_OCTETS: usize = 4 << 20;
-/// Maximum messages read in one transaction while loading a whole mailbox: a few milliseconds. Fewer in unit
-/// tests, where mailboxes change between the steps.
+/// Maximum messages read in one transaction while loading a whole mailbox. A step takes a few milliseconds.
+/// Fewer in unit tests, where mailboxes change between the steps.
 pub const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
 /// Memory of a view without its messages, in octets.
 pub const VIEW_OCTETS: u64 = 2 * 1024;
@@ -100,9 +101,9 @@ pub const VIEW_WATCH_BACKOFF: Duration = Duration::from_secs(1);
 /// Size at which a batch of changes to many messages is committed, in octets: a tenth of
 /// [`TRANSACTION_OCTETS`].
 pub const BATCH_OCTETS: usize = 1_000_000;
-/// Maximum messages in such a batch.
+/// Maximum messages in one batch of changes; see [`BATCH_OCTETS`].
 pub const BATCH_MESSAGES: usize = 10_000;
-/// Maximum octets that APPEND and COPY write in one transaction. Larger ones use a bulk insert.
+/// Maximum octets that APPEND and COPY write in one transaction. Larger commands use a bulk insert.
 pub const SINGLE_COMMIT_OCTETS: usize = 4_000_000;
 /// Maximum ids of imported messages that one call looks up.
 pub const IMPORT_LOOKUPS: usize = 1_000;
@@ -115,15 +116,15 @@ pub const UPLOAD_OCTETS_PER_DAY: u64 = if cfg!(test) { 1000 } else { 4 << 30 };
 pub const API_TOKENS: usize = 50;
 /// Maximum length of the reason of a legal hold, in octets.
 pub const HOLD_REASON_OCTETS: usize = 500;
-/// Maximum messages in one step of a larger COPY, or of a MOVE. Their summaries are in memory.
+/// Maximum messages in one step of a MOVE or a large COPY. Their summaries are held in memory.
 pub const TRANSFER_STEP_MESSAGES: usize = 500;
 /// UIDs (of 2^32) reserved for messages that arrive during a bulk insert, which takes seconds. If more
 /// messages arrive, the bulk insert starts again at higher UIDs.
 pub const BULK_INSERT_UID_GAP: u32 = 1 << 16;
 /// MODSEQs (of 2^63) reserved for commits that happen during a bulk insert.
 pub const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
-/// UIDs (of 2^32) that a mailbox skips after a data loss: more than can have been assigned since the
-/// surviving state, even by very large copies, each of which leaves a gap of [`BULK_INSERT_UID_GAP`].
+/// UIDs (of 2^32) that a mailbox skips after a data loss. This is more than the lost commits can have
+/// assigned, even with very large copies, each of which leaves a gap of [`BULK_INSERT_UID_GAP`].
 pub const SKIPPED_UIDS: u32 = 1 << 24;
 /// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. No mailbox
 /// gets that far in normal use, so the higher bits show whether a MODSEQ is older than the last loss.
@@ -137,25 +138,27 @@ const _: () = assert!(SKIPPED_MAILBOXES as usize > MAILBOXES_PER_ACCOUNT);
 pub const SKIPPED_STEP_RECORDS: usize = if cfg!(test) { 3 } else { 4_096 };
 /// Maximum deliveries to one mailbox in one transaction.
 pub const DELIVERY_BATCH_MESSAGES: usize = 128;
-/// Size at which such a batch is closed, in octets.
+/// Size at which a batch of deliveries is closed, in octets.
 pub const DELIVERY_BATCH_OCTETS: usize = 1_000_000;
 /// Maximum deliveries queued for one mailbox. Further ones fail with `Overloaded`.
 pub const DELIVERIES_WAITING: usize = 4_096;
 /// Maximum octets of deliveries queued for one mailbox: about as much as the mailbox commits in a few
 /// seconds.
 pub const DELIVERIES_WAITING_OCTETS: usize = 64 << 20;
-/// New messages of a mailbox after which it is due for indexing. Fewer messages are searched without the
-/// index, in a few milliseconds.
+/// Number of new messages that makes a mailbox due for indexing. Fewer messages can be searched without the
+/// index in a few milliseconds.
 pub const INDEX_DUE_MESSAGES: u32 = 256;
-/// Maximum messages in one part of the search index. Opening a part takes about 300 octets for each.
+/// Maximum messages in one part of the search index. An open part uses about 300 octets per message.
 pub const INDEX_PART_MESSAGES: u32 = 16 * 1024;
 /// Size at which a part of the search index is closed, in octets of text.
 pub const INDEX_PART_TEXT_OCTETS: u64 = 64 << 20;
-/// Memory for the words of a part that is being written, in octets. Beyond it the part gets no more messages.
+/// Memory for the words of an index part that is being written, in octets. Once this memory is used up, no
+/// more messages are added to the part.
 pub const INDEX_WORDS_OCTETS: usize = 32 << 20;
-/// Longer texts are divided into words on a thread for blocking work, since that takes more than a millisecond.
+/// Texts longer than this many octets are tokenized on the blocking pool, since that takes over a
+/// millisecond.
 pub const INDEX_OFFLOAD_OCTETS: usize = 64 * 1024;
-/// Parts of the search index that are opened at once. The others wait.
+/// Maximum parts of the search index that are opened concurrently. Further parts wait.
 pub const INDEX_LOADS_CONCURRENCY: usize = 4;
 /// Ranges of a part that are read in parallel, each of at most [`BODY_READ_AHEAD_OCTETS`].
 pub const INDEX_READS_CONCURRENCY: usize = 8;
@@ -165,21 +168,21 @@ pub const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
 pub const INDEX_EXPUNGED_DAYS: u32 = 30;
 /// Maximum messages that a background worker handles in one transaction, writing about 400 octets for each.
 pub const DEFERRED_STEP_MESSAGES: usize = 1_000;
-/// Mailboxes whose expunged messages a node purges at once. All purges of one day become due at the same
-/// midnight.
+/// Maximum mailboxes that a node purges of expunged messages concurrently. All purges of one day become
+/// due at the same midnight.
 pub const PURGES_CONCURRENCY: usize = 8;
 /// Maximum deferred tasks that a worker reads at once.
 pub const DEFERRED_ITEMS: usize = 256;
-/// Retention of a delivery's result under its operation id. It counts from the commit of the copy, not from the
-/// message's arrival, and must last until the queue has recorded the recipient as delivered, normally within
-/// seconds. A delivery that is repeated later stores a second copy.
+/// Retention of a delivery's result under its operation id, counted from the delivery's commit, not from the
+/// message's arrival. It must last until the queue has recorded the recipient as delivered, which normally
+/// takes seconds. A delivery that is repeated after this time stores a second copy.
 pub const DELIVERY_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Age at which an unfinished bulk insert is rolled back.
 pub const BULK_INSERT_LIFE: Duration = Duration::from_secs(15 * 60);
 /// Maximum records read in one step of a listing. Limits memory, and lets a slow reader outlast a
 /// transaction.
 pub const LISTING_STEP_RECORDS: usize = 512;
-/// Size at which such a step ends, in octets.
+/// Size at which one step of a listing ends, in octets.
 pub const LISTING_STEP_OCTETS: usize = 512 * 1024;
 
 // Transactions.
@@ -199,8 +202,8 @@ pub const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
 /// The store clock is written only if it is this far behind. So it is written once every few seconds, however
 /// many nodes sync it.
 pub const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
-/// Maximum time by which a process extrapolates the store clock without a sync; then the clock stops. So a
-/// jump of the monotonic clock, as after a migration of the machine, expires no data.
+/// Maximum time by which a process extrapolates the store clock without a sync; then the clock stops. This
+/// keeps a jump of the monotonic clock, as after a migration of the machine, from expiring data.
 pub const CLOCK_MAX_EXTRAPOLATION: Duration = Duration::from_secs(60);
 /// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
 /// `Overloaded`.
@@ -208,10 +211,10 @@ pub const TRANSACTION_ATTEMPTS: u32 = 64;
 /// Retention of an operation's result under its id: longer than any caller keeps retrying. An operation
 /// repeated later takes effect again.
 pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
-/// Retention of a commit's result under an id that only its caller knows: longer than the caller keeps
-/// retrying, plus the 23 hours by which the store clock may be late on a machine that was suspended. Each
-/// STORE, EXPUNGE, COPY or change of mailboxes leaves about 45 octets for this time: a million of them per
-/// day are 45 MB.
+/// Retention of a commit's result under an id that only its caller knows. It covers the caller's retries,
+/// plus the 23 hours by which the store clock may lag on a machine that was suspended. Each STORE, EXPUNGE,
+/// COPY or change of mailboxes stores about 45 octets for this time, so a million commands per day take
+/// 45 MB.
 pub const COMMIT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNKNOWN_TIMEOUT.as_secs());
 /// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
@@ -224,20 +227,20 @@ pub const RANGE_CHUNK_OCTETS: usize = 128 * 1024;
 pub const WATCHED_KEYS: usize = 100_000;
 /// Longest prefix of a cluster's keys in FoundationDB, in octets. Each write contains it up to three times.
 pub const FOUNDATIONDB_PREFIX_OCTETS: usize = 32;
-/// Timeout of a read from FoundationDB. No version lives longer.
+/// Timeout of a read from FoundationDB. Waiting longer is pointless, because the read version has expired.
 pub const FOUNDATIONDB_READ_TIMEOUT: Duration = TRANSACTION_LIFETIME;
-/// Timeout of a commit to FoundationDB. Longer than a FoundationDB recovery (a few seconds) and shorter than
-/// clients wait. It exceeds a version's lifetime, so that an abandoned commit that read anything cannot
-/// succeed later.
+/// Timeout of a commit to FoundationDB. Longer than a FoundationDB recovery (a few seconds), and shorter than
+/// client timeouts. It exceeds a read version's lifetime, so a transaction that read anything cannot commit
+/// after it has timed out.
 pub const FOUNDATIONDB_COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(FOUNDATIONDB_COMMIT_TIMEOUT.as_secs() > TRANSACTION_LIFETIME.as_secs());
-/// Maximum backoff after a conflict. The backoff doubles up to it, with jitter.
+/// Maximum backoff after a conflict. The backoff is exponential, with jitter.
 pub const CONFLICT_BACKOFF_MAX: Duration = Duration::from_millis(50);
 /// How long a commit with an unknown result is retried in order to learn the result. Elections and recoveries
 /// take less, and clients wait for minutes (RFC 5321 §4.5.3.2.6). Shorter in unit tests, which wait for this
 /// timeout.
 pub const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
-/// Maximum backoff after a commit with an unknown result. The backoff doubles up to it, with jitter.
+/// Maximum backoff after a commit with an unknown result. The backoff is exponential, with jitter.
 pub const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 // Directory.
@@ -253,8 +256,8 @@ pub const DIRECTORY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 pub const DIRECTORY_CACHE_TRUSTED: Duration = Duration::from_secs(10);
 /// Delay before the directory's change log is read again after a failure.
 pub const DIRECTORY_FOLLOW_RETRY: Duration = Duration::from_millis(200);
-/// Retention of the directory's change log: longer than any node should lag. One that lags more clears its
-/// cache.
+/// Retention of the directory's change log: longer than any node should lag. A node that lags further clears
+/// its cache.
 pub const DIRECTORY_LOG_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 /// Interval at which expired entries of the directory's change log are deleted.
 pub const DIRECTORY_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -262,24 +265,23 @@ pub const DIRECTORY_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 pub const DIRECTORY_TRIM_ENTRIES: usize = 1000;
 /// Ids that a node reserves at once, so that concurrent account creations do not wait for each other.
 pub const DIRECTORY_IDS_TAKEN: u64 = 64;
-/// Ids that the directory skips after a data loss: more than can have been assigned since the surviving
-/// state.
+/// Ids that the directory skips after a data loss: more than the lost commits can have assigned.
 pub const SKIPPED_IDS: u64 = 1 << 20;
-/// Maximum accounts created in one transaction: with their mailboxes about 6,000 keys, half a megabyte.
+/// Maximum accounts created in one transaction. With their mailboxes, that is about 6,000 keys, or 0.5 MB.
 pub const ACCOUNTS_BATCH: usize = 256;
-/// Reports of other mail systems that are read at once.
+/// Maximum reports from other mail systems that are read at once.
 pub const REPORTS_LISTED: usize = 100;
 /// How long reports of other mail systems are kept.
 pub const REPORTS_RETENTION: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Days after which observations about other domains are deleted if they could not be reported.
 pub const OBSERVATION_DAYS: u32 = 2;
-/// Maximum recipients of a relaying domain that one transaction adds or removes. All of them are in one entry of the
-/// change log.
+/// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
+/// the change log.
 pub const RELAY_RECIPIENTS_BATCH: usize = 500;
 /// Maximum targets of one alias, and addresses that one account forwards to. Longer lists need mailing list
 /// software.
 pub const ALIAS_TARGETS: usize = 500;
-/// Maximum members of a group. A message to it is sent to some dozens of them at a time.
+/// Maximum members of a group. A message to the group is sent to a few dozen members at a time.
 pub const GROUP_MEMBERS: usize = 50_000;
 /// Maximum members of a group that one transaction adds or removes.
 pub const GROUP_MEMBERS_BATCH: usize = 500;
@@ -295,7 +297,7 @@ pub const LIST_BOUNCE_MEMORY: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Longest local part of a mailing list's address, in octets. It leaves room for the token that the list's
 /// return paths add.
 pub const LIST_NAME_OCTETS: usize = 40;
-/// Maximum mail filter scripts of one account.
+/// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
 pub const SCRIPT_NAME_CHARACTERS: usize = 128;
@@ -305,7 +307,7 @@ pub const PERSONAL_ALIASES: u32 = 200;
 /// Maximum domains that one account administers. An account that must administer more can be made an
 /// administrator of the whole server.
 pub const ROLE_DOMAINS: usize = 1000;
-/// Maximum app passwords of an account: more than anybody has devices.
+/// Maximum app passwords of an account: enough for one per device.
 pub const APP_PASSWORDS: usize = 50;
 /// After this many consecutive wrong codes of a second factor, no code is accepted for
 /// [`SECOND_FACTOR_LOCK`].
@@ -318,24 +320,25 @@ pub const WEB_SESSIONS: usize = 32;
 /// Maximum recent logins of mail programs that an account's owner can see. One login is kept for each
 /// combination of protocol, address and credential.
 pub const RECENT_LOGINS: usize = 50;
-/// How long such a login is shown.
+/// How long a login stays in the list of recent logins.
 pub const RECENT_LOGIN_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum size of one directory record, in octets: well below [`VALUE_OCTETS`].
 pub const DIRECTORY_RECORD_OCTETS: usize = 64 << 10;
-/// Maximum recipients that one address expands to, over all nested aliases.
+/// Maximum addresses in the expansion of one address, including nested aliases and their targets.
 pub const EXPANSION_RECIPIENTS: usize = 2000;
 /// Maximum nesting of aliases and forwards.
 pub const EXPANSION_DEPTH: usize = 16;
 /// Maximum items on one page of a directory listing.
 pub const DIRECTORY_PAGE_ITEMS: usize = 1000;
-/// Longest display name of an account, in octets.
+/// Longest display name of an account or group, and longest name of an app password or API token, in octets.
 pub const ACCOUNT_NAME_OCTETS: usize = 1000;
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
 pub const DKIM_KEYS: usize = 8;
-/// Maximum rules of a domain for incoming mail. With its DKIM keys they fit into [`DIRECTORY_RECORD_OCTETS`].
+/// Maximum rules of a domain for incoming mail. The rules and the domain's DKIM keys together fit into
+/// [`DIRECTORY_RECORD_OCTETS`].
 pub const MAIL_RULES: usize = 100;
-/// Maximum length of such a rule, in octets.
+/// Maximum length of a rule for incoming mail, in octets.
 pub const MAIL_RULE_OCTETS: usize = 400;
 /// Maximum alias domains of a domain. They are all deleted with it in one transaction.
 pub const ALIAS_DOMAINS: usize = 1000;
@@ -345,9 +348,9 @@ pub const BODY_OCTETS: u64 = 1 << 30;
 /// Size of one value of a staged body, in octets. Together with its record, the value stays below
 /// [`VALUE_OCTETS`].
 pub const BODY_PIECE_OCTETS: usize = 90_000;
-/// Maximum owners of one body listed in a segment's footer. Recovery from the bucket needs one.
+/// Maximum owners of one body listed in a segment's footer. Recovery from the bucket needs only one owner.
 pub const BODY_OWNERS_LISTED: usize = 1000;
-/// Maximum bodies in one segment. Limits its footer, and the transactions that point bodies to it.
+/// Maximum bodies in one segment. Limits the footer's size, and the transactions that update body locations.
 pub const SEGMENT_ENTRIES: usize = 8192;
 /// Longest segment footer that is read, in octets: far above what is ever written. A longer one is reported
 /// as `Corrupt`.
@@ -359,7 +362,7 @@ pub const BODY_PIECES_BATCH: usize = 10;
 pub const ABANDONED_OBJECT_CLEANUP: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum domain keys in the cache, about 100 octets each.
 pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
-/// Maximum octets that one request of a body reader fetches, counted both as stored and as unpacked. A
+/// Maximum octets that one request of a body reader fetches, both before and after decompression. A
 /// stalled reader holds this much memory.
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
@@ -367,8 +370,8 @@ pub const BODIES_BATCH: usize = 256;
 /// A read of at least this many bodies counts as a scan. A scan caches bodies from the local disk only when
 /// it reads them for the second time.
 pub const BODIES_SCAN: usize = 32;
-/// Time after which packing and garbage collection commit what a transaction has changed so far, and read at a
-/// new version. On a node far from the voters, [`BODIES_BATCH`] reads take longer than [`TRANSACTION_LIFETIME`].
+/// Time after which packing and garbage collection commit their current transaction and begin a new one. On a
+/// node far from the voters, [`BODIES_BATCH`] reads take longer than [`TRANSACTION_LIFETIME`].
 pub const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });
 /// Staged bodies read in parallel while packing. This costs no extra memory, since all bodies of a segment
 /// are held in memory anyway.
@@ -404,23 +407,24 @@ pub const QUEUE_LISTED_BATCH: usize = 1000;
 pub const QUEUE_LISTED_OCTETS: usize = 4 << 20;
 /// Maximum unreadable queue entries that a node remembers, so that it skips them.
 pub const QUEUE_UNREADABLE: usize = 10_000;
-/// How long a node keeps looking for a queue entry that it tried to add as already claimed, if the result of
-/// the commit is unknown. It is longer than the time in which such a commit can still take effect, which
-/// happens if its leader regains the quorum.
+/// A node can add a queue entry as already claimed. If the result of that commit is unknown, the node keeps
+/// looking for the entry for this long. The commit can still take effect if its leader regains the quorum,
+/// and this timeout outlasts that possibility.
 pub const LATE_ENTRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a node looks for such entries. In unit tests it looks whenever it searches for due
 /// entries.
 pub const LATE_ENTRY_INTERVAL: Duration = Duration::from_nanos(if cfg!(test) { 1 } else { 10_000_000_000 });
-/// Maximum sleep of a queue worker. Then it checks the queue, even if no watch fired.
+/// Longest time that a queue worker sleeps before it checks the queue, even if no watch fired.
 pub const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
 // Message trace.
-/// Size of a batch of steps that is written in one transaction, in octets of memory. What is stored is smaller.
+/// In-memory size of a batch of trace steps that is written in one transaction, in octets. The stored form is
+/// smaller.
 pub const TRACE_BATCH_OCTETS: usize = 1 << 20;
 /// Maximum search terms of a message in one batch: sender, Message-ID, and the first recipients.
 pub const TRACE_TERMS: usize = 200;
 /// Maximum stored values of one message that are read. A message that is retried for five days has about 40.
 pub const TRACE_RECORDS_PER_MESSAGE: usize = 1000;
-/// Maximum keys that one page of a search reads: some tenths of a second.
+/// Maximum keys that one page of a search reads. That takes a few tenths of a second.
 pub const TRACE_SEARCH_KEYS: usize = 20_000;
 /// Keys that a search reads at once.
 pub const TRACE_SEARCH_BATCH: usize = 200;
@@ -431,7 +435,7 @@ pub const LOG_SEGMENT_OCTETS: u64 = 32 * 1024 * 1024;
 /// Maximum octets of entries queued for the log's writer thread. Beyond it appends fail with `Overloaded`.
 pub const LOG_QUEUE_OCTETS: usize = 32 * 1024 * 1024;
 /// Longest log entry, in octets: a full transaction with its framing. On opening, a record that claims to be
-/// longer is taken for the end of the log.
+/// longer is treated as the end of the log.
 pub const LOG_ENTRY_OCTETS: usize = 2 * TRANSACTION_OCTETS;
 /// Values of this size or more, in octets, are stored only in the log; the tree holds a pointer. Smaller
 /// ones, which range reads fetch with their neighbours, are stored in the tree.
@@ -465,7 +469,7 @@ pub const CALL_OCTETS: usize = 32 << 20;
 pub const RAFT_ENTRY_CACHE_OCTETS: usize = 16 << 20;
 /// Size at which an AppendEntries request is sent, in octets of entries.
 pub const RAFT_REQUEST_OCTETS: usize = 2 << 20;
-/// Maximum entries in such a request.
+/// Maximum entries in an AppendEntries request.
 pub const RAFT_REQUEST_ENTRIES: u64 = 256;
 /// Maximum entries appended to the write-ahead log at once.
 pub const RAFT_WAL_BATCH_ENTRIES: u64 = 16;
@@ -479,8 +483,7 @@ pub const REOPEN_FREE_SEGMENTS: u64 = 4;
 pub const RAFT_PURGE_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval at which a leader checks its own health.
 pub const RAFT_HEALTH_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a leader's disk may confirm no write before the leader transfers leadership: longer than a usual
-/// stall.
+/// A leader transfers leadership if its disk confirms no write for this long. Longer than a usual disk stall.
 pub const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 /// Timeout of an AppendEntries request, in addition to its transfer time: longer than a usual disk stall.
 /// Afterwards the entries are sent again.
@@ -495,13 +498,12 @@ pub const RAFT_BACKOFF: Duration = Duration::from_millis(100);
 pub const SNAPSHOT_PART_OCTETS: usize = 2 << 20;
 /// Timeout of a snapshot part. The last one includes the flush of a whole tree.
 pub const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a snapshot part without a response is resent. Then a new snapshot is sent from its beginning.
+/// How long an unanswered snapshot part is retried. After that, the transfer restarts with a new snapshot.
 pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(100);
 const _: () = assert!(SNAPSHOT_TIMEOUT.as_secs() >= 3 * SNAPSHOT_PART_TIMEOUT.as_secs());
-/// Maximum backoff between two such attempts. It doubles up to this.
+/// Maximum of the exponential backoff between retries of a snapshot part.
 pub const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(2);
-/// Maximum delay after a snapshot transfer that failed, as when the receiver's disk is full. It doubles up to
-/// this.
+/// Maximum of the exponential backoff after a failed snapshot transfer, as when the receiver's disk is full.
 pub const SNAPSHOT_RETRY_MAX: Duration = Duration::from_secs(5 * 60);
 /// Maximum reads that wait for one ReadIndex response of the leader.
 pub const QUEUED_READS: usize = 65_536;
@@ -514,7 +516,7 @@ pub const LAG_REDIRECT_TIME: Duration = Duration::from_secs(5);
 /// How long a commit waits for a leader and its majority. If it was already submitted, it fails with
 /// `CommitUnknown`.
 pub const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout of a call to one node if another could answer too.
+/// Timeout of a call to one node when another node could also answer it.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -533,7 +535,8 @@ pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub const WATCH_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum concurrent reads and commits handled for other nodes.
 pub const CONCURRENT_CALLS: usize = 4096;
-/// Maximum octets of such requests (counted if longer than 4 KiB) and of the ranges in their responses.
+/// Maximum total octets of the concurrent requests from other nodes, and of the ranges in their responses.
+/// Only requests longer than 4 KiB count.
 pub const CONCURRENT_CALLS_OCTETS: usize = 256 << 20;
 const _: () = assert!(CONCURRENT_CALLS_OCTETS >= CALL_OCTETS);
 /// Maximum concurrent watches held for other nodes.
@@ -545,14 +548,14 @@ pub const CONCURRENT_WATCHES: usize = 65_536;
 pub const NODE_ADDRESS_OCTETS: usize = 260;
 /// Longest name of a region, in octets.
 pub const REGION_NAME_OCTETS: usize = 32;
-/// Node ids skipped after a data loss: more nodes than can have joined since the surviving state.
+/// Node ids skipped after a data loss: more nodes than the lost commits can have added.
 pub const SKIPPED_NODES: u64 = 16;
 /// Maximum unused join tokens, so that a runaway script cannot bloat the member list.
 pub const CLUSTER_TOKENS: usize = 100;
 
 // Certificates.
 
-/// Longest token or server name of a challenge, in octets: a host name, or a token of 128 random bits and more.
+/// Longest token or server name of a challenge, in octets: a host name, or a token of at least 128 bits.
 pub const CHALLENGE_OCTETS: usize = 255;
 
 // Migration of an installation's metadata and bodies.
@@ -560,7 +563,7 @@ pub const CHALLENGE_OCTETS: usize = 255;
 /// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
 /// the memory for one side. Fewer in unit tests, which have small installations.
 pub const MIGRATION_PAGE_PAIRS: usize = if cfg!(test) { 8 } else { 4096 };
-/// Size at which such a page ends, in octets. Writing two pages takes less than a third of
+/// Size at which a page of a migration ends, in octets. Writing two pages takes less than a third of
 /// [`TRANSACTION_OCTETS`].
 pub const MIGRATION_PAGE_OCTETS: usize = 1_000_000;
 const _: () = assert!(
@@ -583,9 +586,9 @@ pub const MIGRATION_PART_OCTETS: u64 = 5 << 20;
 /// Mean size of the pieces into which a backup cuts the metadata, in octets. A change of one key rewrites one
 /// piece.
 pub const BACKUP_CHUNK_OCTETS: u32 = if cfg!(test) { 2_000 } else { 256 << 10 };
-/// Shortest such piece, except the last one.
+/// Minimum size of a piece of metadata, in octets. The last piece may be shorter.
 pub const BACKUP_CHUNK_OCTETS_MIN: usize = BACKUP_CHUNK_OCTETS as usize / 4;
-/// Size at which a piece ends in any case.
+/// Size at which a piece of metadata always ends, in octets.
 pub const BACKUP_CHUNK_OCTETS_MAX: usize = BACKUP_CHUNK_OCTETS as usize * 4;
 /// Largest object with metadata that is read from a backup, in octets. It is enough for the list of pieces of
 /// a database with a terabyte of metadata.
@@ -598,7 +601,7 @@ pub const BACKUP_PAGE_PAIRS: usize = 16 * 1024;
 pub const BACKUP_CONCURRENCY: usize = 4;
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
 pub const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
-/// Copied objects after which an unfinished backup saves its progress.
+/// A running backup saves its progress each time it has copied this many objects.
 pub const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
 /// Number of snapshots that a backup tries before it accepts that an object is missing. It tries again
 /// because garbage collection may delete an object that only an older snapshot needs.
@@ -609,7 +612,7 @@ pub const BACKUP_CHUNKS_CACHED: u64 = 64;
 pub const BACKUP_PROBLEMS_LISTED: usize = 1000;
 /// Messages that a restore adds to a mailbox in one commit.
 pub const RESTORED_MESSAGES_BATCH: usize = 50;
-/// Octets of bodies at which such a batch ends.
+/// Size at which a batch of restored messages ends, in octets of bodies.
 pub const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
 
 // Standby.
@@ -617,8 +620,8 @@ pub const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
 /// Maximum objects queued for copying to a standby's own bucket. If the queue overflows, the standby compares
 /// all objects again.
 pub const STANDBY_QUEUE_OBJECTS: usize = if cfg!(test) { 8 } else { 10_000 };
-/// Maximum queued objects that a comparison has found. At this limit the comparison pauses until some are
-/// copied.
+/// Maximum objects that a comparison may have queued for copying. At this limit the comparison pauses until
+/// some of them are copied.
 pub const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
 /// Objects that a standby copies in parallel. Each takes up to [`BACKUP_WHOLE_OCTETS`] of memory.
 pub const STANDBY_CONCURRENCY: usize = 4;
@@ -638,7 +641,7 @@ pub const REHEARSED_CACHE_OCTETS: u64 = 1 << 20;
 pub const MERGED_BODY_OWNERS: usize = 100;
 /// Maximum messages of an account with the same body that are listed as copies of one message.
 pub const COPIES_LISTED: usize = 1_000;
-/// How long an uploaded file that no message contains is kept at least (RFC 8620 §6 asks for an hour).
+/// Minimum retention of an uploaded file that is not part of any message (RFC 8620 §6 asks for an hour).
 pub const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// Maximum number of accepted findings of `sterna doctor`. One transaction reads all of them.

@@ -17,7 +17,7 @@ use crate::{Error, Result};
 pub struct BackupProblem {
     /// The earliest backup that needs the object.
     pub backup: Timestamp,
-    /// Description, with the name of the object.
+    /// Description of the problem, including the name of the object.
     pub what: String,
 }
 
@@ -99,7 +99,7 @@ impl BackupTarget {
 }
 
 impl Verification {
-    /// Reports damage and missing objects as a problem of the backup. Other errors end the verification.
+    /// Records a damaged or missing object as a problem of `backup`. Any other error aborts the verification.
     fn checked<T>(&mut self, backup: Timestamp, outcome: Result<T>) -> Result<Option<T>> {
         match outcome {
             Ok(found) => Ok(Some(found)),

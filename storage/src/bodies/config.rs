@@ -37,14 +37,14 @@ pub struct BodyStoreConfig {
     /// Longest time from an upload's first octet to the commit of its record. An upload that takes longer is
     /// abandoned, and its commit fails.
     pub upload_timeout: Duration,
-    /// Whether no other node uses the store, as with the `local` engine. Packing and garbage collection then
-    /// start at once, without waiting for the lease of an earlier process to expire.
+    /// Whether this node is the store's only user, as with the `local` engine. Packing and garbage collection
+    /// then start at once, without waiting for the lease of an earlier process to expire.
     pub single_node: bool,
     /// Id of this node. It stays the same across restarts, so that the node still owns the worker lease that
     /// it held before a crash. Without an id, that lease must expire first.
     pub node_id: Option<u64>,
-    /// Id for the bucket's ownership marker if the store is new; `None`: a random one. All nodes of a cluster
-    /// must pass the same id.
+    /// Id to write to the bucket's ownership marker if the store is new. `None` generates a random id. All
+    /// nodes of a cluster must pass the same id.
     pub new_owner_id: Option<[u8; 16]>,
     /// Interval between garbage collection runs.
     pub collect_interval: Duration,

@@ -44,7 +44,7 @@ pub(crate) fn noted(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| {
         let name = ObjectName::from_migration_key(octets)?;
         let upload = upload_of(|key| name.append_to(key));
-        assert_eq!(ObjectName::from_migration_key(&upload).expect("own key"), name);
+        assert_eq!(ObjectName::from_migration_key(&upload).expect("a generated key decodes"), name);
         Ok(copied_object(|key| name.append_to(key)))
     })
 }
@@ -62,7 +62,7 @@ fn footer(octets: &Bytes) -> Result<()> {
     let trailer = Trailer::for_footer(footer, usize::from(*count));
     let entries = trailer.decode_footer(footer).or_else(|_| whole(octets))?;
     let again = segment_format::encode_footer(entries.iter());
-    assert_eq!(whole(&again).expect("own form"), entries);
+    assert_eq!(whole(&again).expect("the re-encoded footer decodes"), entries);
     Ok(())
 }
 

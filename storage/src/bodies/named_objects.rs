@@ -1,4 +1,4 @@
-//! Finds the objects that the metadata names, for backups and standbys.
+//! Finds the objects that the metadata refers to, for backups and standbys.
 
 use bytes::Bytes;
 
@@ -22,7 +22,7 @@ pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(Objec
             if !reader.rest().is_empty() {
                 return Ok(None);
             }
-            // A damaged record still names the object.
+            // The key identifies the object even if the record is damaged.
             Ok(Some((segment, SegmentRecord::decode(value).ok().map(|record| record.octets))))
         }
         Some(&subspace::BODY) => {
@@ -33,7 +33,7 @@ pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(Objec
     }
 }
 
-/// Returns the key ranges that contain all pairs that name objects.
+/// Returns the key ranges that contain every record that refers to an object.
 pub(crate) fn naming_ranges() -> [KeyRange; 2] {
     [keys::segments(), keys::bodies()]
 }

@@ -96,7 +96,7 @@ impl BodyStore {
     }
 
     /// Checks that the bucket belongs to this cluster and has all features that the body store needs.
-    /// `Invalid` names a problem that only an operator can fix (wrong credentials, missing bucket, another
+    /// `Invalid` reports a problem that only an operator can fix (wrong credentials, missing bucket, another
     /// cluster's bucket, missing feature). After `Unavailable` the background tasks repeat the check, and new
     /// bodies stay staged. Returns `None` for a folder; for a shared folder, only the owner is checked.
     pub async fn check_bucket(&self) -> Result<Option<BucketReport>> {

@@ -1,5 +1,5 @@
 //! Compares metadata and object store in both directions: every body with a record must be readable, and
-//! every object must be named by a record or be pending. Other work continues meanwhile, so a body that seems
+//! every object must have a record or be pending. Other work continues meanwhile, so a body that seems
 //! damaged is checked again before it is reported.
 
 use std::collections::HashMap;
@@ -33,7 +33,7 @@ pub struct VerifyOptions {
 pub struct VerifyReport {
     /// Bodies checked.
     pub bodies: u64,
-    /// Their plaintext octets.
+    /// Total plaintext length of these bodies, in octets.
     pub octets: u64,
     /// Bodies that are still to be packed.
     pub staged: u64,
@@ -69,7 +69,7 @@ pub enum Problem {
         /// The body.
         body: BodyId,
     },
-    /// An object that no record names: space is wasted.
+    /// An object that no record refers to: space is wasted.
     Orphan {
         /// Its path.
         object: String,
@@ -239,7 +239,7 @@ impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
 
 /// What the metadata says about an object.
 enum ObjectUsage {
-    /// A record names it.
+    /// A record refers to the object.
     Named,
     /// It is being uploaded, or will be deleted.
     Pending,
@@ -343,7 +343,7 @@ impl BodyCheck<'_> {
         Ok(!known && tx.get_snapshot(&keys::body(id)).await?.is_some())
     }
 
-    /// Fails with `Corrupt` unless the octets that the record names exist in their full length.
+    /// Fails with `Corrupt` unless all of the body's octets exist at the location given in `record`.
     async fn check_location(&self, id: BodyId, record: &BodyRecord) -> Result<()> {
         let sealed = record.header.sealed_octets();
         let missing = |what: &str| Err(Error::Corrupt(what.to_owned().into()));
@@ -360,7 +360,7 @@ impl BodyCheck<'_> {
             }
             BodyLocation::Segment(segment, offset) => {
                 if tx.get_snapshot(&keys::segment_body(*segment, id)).await?.is_none() {
-                    return missing("it is missing in its segment's index");
+                    return missing("it is missing from its segment's index");
                 }
                 let size = self.size_of(*segment).await?;
                 if size.is_some_and(|size| size >= offset + sealed) {

@@ -2,8 +2,7 @@
 
 use crate::types::{Secret, Timestamp};
 
-/// Identifies a certificate by the set of names for which it is ordered. The sequence of the names does not
-/// matter.
+/// Identifies a certificate by the set of names that it covers, regardless of their order and case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CertificateId(pub(super) [u8; 32]);
 
@@ -20,7 +19,7 @@ pub struct IssuedCertificate {
     pub expires: Timestamp,
 }
 
-/// A certificate order that failed and will be retried. Times are those of the store clock.
+/// A certificate order that failed and will be retried. Times are on the store clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FailedOrder {
     /// Failures since the last success.
@@ -40,7 +39,7 @@ pub enum Challenge<'a> {
     Tls(&'a str),
 }
 
-/// What to answer to a challenge.
+/// The response to a challenge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChallengeAnswer {
     /// The host name or IP address that is checked.

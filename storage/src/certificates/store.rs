@@ -16,7 +16,7 @@ const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
 pub struct CertificateStore {
     database: Database,
     cluster_key: Secret<[u8; 32]>,
-    /// Number of this node, which stays the same after a restart.
+    /// Id of this node, which stays the same after a restart.
     node_id: Option<u64>,
     /// Whether no other process uses the database.
     single_node: bool,

@@ -32,13 +32,13 @@ async fn certificate_replaces_one_for_same_names_and_expired_ones() {
     one.set_failed_order(new.id(), failed).await.expect("stored");
     assert_eq!(one.failed_order(new.id()).await.expect("reads"), Some(failed));
     one.put_certificate(&new, NOW).await.expect("stored");
-    assert_eq!(names(&one).await.len(), 2, "the old one is valid");
+    assert_eq!(names(&one).await.len(), 2, "the old certificate has not expired yet");
     let later = NOW.plus(std::time::Duration::from_secs(1));
     let renewed = certificate(&["A.example", "b.example"], later);
     one.put_certificate(&renewed, later).await.expect("stored");
     assert_eq!(names(&one).await, [renewed.names]);
     assert_eq!(one.failed_order(new.id()).await.expect("reads"), None);
-    assert!(names(&store(&database, 2)).await.is_empty(), "another cluster key");
+    assert!(names(&store(&database, 2)).await.is_empty(), "another cluster key cannot read them");
 }
 
 #[tokio::test]
@@ -60,7 +60,7 @@ async fn account_and_challenges_are_stored_and_deleted() {
     assert_eq!(answer(Challenge::Http("token")).await, Some(expected));
     assert_eq!(answer(Challenge::Tls("token")).await, None);
     let long = "x".repeat(1 << 20);
-    assert_eq!(answer(Challenge::Http(&long)).await, None, "longer than a key may be");
+    assert_eq!(answer(Challenge::Http(&long)).await, None, "the token exceeds the key size limit");
     store.clear_challenges().await.expect("deleted");
     assert_eq!(answer(Challenge::Http("token")).await, None);
 }

@@ -12,7 +12,7 @@ fn context(id: ClusterId) -> Vec<u8> {
     [&CONTEXT[..], &id.0].concat()
 }
 
-/// Encrypts the key.
+/// Encrypts the CA's private key with the cluster key, and binds it to the cluster `id`.
 pub(super) fn seal(cluster_key: &Secret<[u8; 32]>, id: ClusterId, secret: &Secret<Vec<u8>>) -> Vec<u8> {
     sealed::seal(cluster_key, &context(id), secret.expose())
 }

@@ -54,7 +54,7 @@ pub struct Node {
     pub id: NodeId,
     /// Where other nodes connect to it.
     pub address: NodeAddress,
-    /// Public key of its latest certificate.
+    /// Fingerprint of the public key in its latest certificate.
     pub key: Fingerprint,
     /// When its latest certificate expires.
     pub certified_until: Timestamp,
@@ -275,7 +275,7 @@ impl FromStr for Fingerprint {
         let octets = text.strip_prefix(FINGERPRINT_KIND).and_then(unhex);
         octets
             .map(Self)
-            .ok_or_else(|| Error::Invalid("hash: sha256: and 64 hexadecimal digits expected".into()))
+            .ok_or_else(|| Error::Invalid("hash: expected `sha256:` and 64 hexadecimal digits".into()))
     }
 }
 
@@ -283,7 +283,7 @@ fn hex(octets: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
     octets.iter().try_for_each(|octet| write!(out, "{octet:02x}"))
 }
 
-/// Accepts only lower-case digits, so that each value has one spelling.
+/// Decodes hexadecimal text. Accepts only lower-case digits, so that each value has one spelling.
 fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
     let digit = |octet: u8| match octet {
         b'0'..=b'9' => Some(octet - b'0'),

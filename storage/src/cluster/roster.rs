@@ -123,7 +123,7 @@ impl Roster {
         self.database.run_idempotent(write).await
     }
 
-    /// Creates a token with which up to `uses` nodes can join until the time `expires`. Also deletes expired
+    /// Creates a token that admits up to `uses` nodes and is valid until `expires`. Also deletes expired
     /// tokens.
     pub async fn create_token(
         &self,
@@ -260,7 +260,7 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// After a data loss, removes all nodes except `kept`, the nodes that hold this database. The other nodes
+    /// After a data loss, removes all nodes except those in `kept`, which hold this database. The other nodes
     /// may still hold state from lost commits, and may have ids that are no longer in the store. Call this
     /// before serving any node.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {

@@ -38,7 +38,7 @@ fn founding() -> ClusterBootstrap {
 
 async fn roster() -> Roster {
     let roster = Roster::new(Database::new(MemoryEngine::new()), Secret::new([1; 32]));
-    roster.bootstrap(&founding()).await.expect("founded");
+    roster.bootstrap(&founding()).await.expect("created");
     roster
 }
 
@@ -49,7 +49,7 @@ fn admission(token: &JoinSecret, key: &[u8]) -> NewNode {
 
 async fn token(roster: &Roster, uses: u32, expires: Timestamp, now: Timestamp) -> JoinSecret {
     let token = JoinSecret::random();
-    roster.create_token(&token, uses, expires, now).await.expect("made");
+    roster.create_token(&token, uses, expires, now).await.expect("created");
     token
 }
 
@@ -58,13 +58,13 @@ async fn cluster_is_created_once_with_encrypted_authority() {
     let database = Database::new(MemoryEngine::new());
     let roster = Roster::new(database.clone(), Secret::new([1; 32]));
     assert!(matches!(roster.cluster().await, Err(Error::NotFound(_))));
-    roster.bootstrap(&founding()).await.expect("founded");
+    roster.bootstrap(&founding()).await.expect("created");
     roster.bootstrap(&founding()).await.expect("creating the same cluster again succeeds");
     let mut other = founding();
     other.cluster.id = ClusterId([8; 16]);
     assert!(matches!(roster.bootstrap(&other).await, Err(Error::Exists(_))));
 
-    let cluster = roster.cluster().await.expect("there");
+    let cluster = roster.cluster().await.expect("exists");
     assert_eq!(
         (cluster.id, cluster.authority_key.expose().as_slice()),
         (ClusterId([7; 16]), &b"private key"[..])
@@ -78,17 +78,17 @@ async fn cluster_is_created_once_with_encrypted_authority() {
 async fn join_token_respects_use_count() {
     let roster = roster().await;
     let token = token(&roster, 2, NOW, NOW).await;
-    assert_eq!(roster.add_node(&admission(&token, b"two"), NOW).await.expect("let in"), NodeId(2));
+    assert_eq!(roster.add_node(&admission(&token, b"two"), NOW).await.expect("added"), NodeId(2));
     assert_eq!(roster.add_node(&admission(&token, b"two"), NOW).await.expect("retried"), NodeId(2));
     let check = async |token: &JoinSecret, key: &[u8]| {
         roster.check_token(token, &admission(token, key).key, NOW).await.is_ok()
     };
     assert!(check(&token, b"three").await && !check(&JoinSecret::random(), b"three").await);
     roster.remove(NodeId(2), NOW).await.expect("removed");
-    assert_eq!(roster.add_node(&admission(&token, b"three"), NOW).await.expect("let in"), NodeId(3));
+    assert_eq!(roster.add_node(&admission(&token, b"three"), NOW).await.expect("added"), NodeId(3));
     assert!(check(&token, b"two").await && !check(&token, b"four").await, "an added node may retry");
     for refused in [admission(&token, b"four"), admission(&JoinSecret::random(), b"four")] {
-        let error = roster.add_node(&refused, NOW).await.expect_err("used up, unknown");
+        let error = roster.add_node(&refused, NOW).await.expect_err("the token is used up or unknown");
         assert!(error.to_string().contains("unknown, used up or expired"), "{error}");
     }
     let removed: Vec<_> =
@@ -127,7 +127,7 @@ async fn removed_frontend_is_forgotten_with_its_certificate() {
     let nodes = roster.nodes().await.expect("lists");
     assert_eq!(nodes.iter().map(|node| node.id.0).collect::<Vec<_>>(), [1, 2, 4]);
     let next = roster.add_trusted_node(&trusted(b"next", true), NOW).await.expect("added");
-    assert_eq!(next, NodeId(5), "numbers are not reused");
+    assert_eq!(next, NodeId(5), "node ids are not reused");
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn nodes_without_data_are_removed_after_loss() {
     let roster = roster().await;
     let token = token(&roster, 9, NOW, NOW).await;
     for key in [b"two", b"six"] {
-        roster.add_node(&admission(&token, key), NOW).await.expect("let in");
+        roster.add_node(&admission(&token, key), NOW).await.expect("added");
     }
     let removed = async || {
         let nodes = roster.nodes().await.expect("lists");
@@ -146,9 +146,9 @@ async fn nodes_without_data_are_removed_after_loss() {
     assert!(removed().await.is_empty());
     data_loss::record_data_loss(&roster.database).await.expect("commits");
     for _ in 0..2 {
-        roster.remove_lost_nodes(&kept, NOW).await.expect("ended");
+        roster.remove_lost_nodes(&kept, NOW).await.expect("removes");
         assert_eq!(removed().await, [1, 3]);
-        let next = roster.add_node(&admission(&token, b"new"), NOW).await.expect("let in");
+        let next = roster.add_node(&admission(&token, b"new"), NOW).await.expect("added");
         assert_eq!(next, NodeId(3 + limits::SKIPPED_NODES + 1));
     }
 }
@@ -171,8 +171,8 @@ async fn revoked_token_admits_no_new_node() {
     let roster = roster().await;
     let late = NOW.plus(std::time::Duration::from_millis(1));
     let (_, good) = (token(&roster, 1, NOW, NOW).await, token(&roster, 2, late, NOW).await);
-    let before = roster.add_node(&admission(&good, b"two"), NOW).await.expect("let in");
-    assert_eq!(roster.revoke_tokens(late).await.expect("taken back"), 1);
+    let before = roster.add_node(&admission(&good, b"two"), NOW).await.expect("added");
+    assert_eq!(roster.revoke_tokens(late).await.expect("revoked"), 1);
     assert!(roster.add_node(&admission(&good, b"three"), NOW).await.is_err());
     let again = roster.add_node(&admission(&good, b"two"), NOW).await.expect("retry of an added node");
     assert_eq!(again, before);
@@ -188,7 +188,7 @@ async fn node_changes_notify_watchers() {
     let (_, mut changed) = roster.watched_nodes().await.expect("lists");
     roster.set_address(NodeId(1), &address("10.0.0.1:8426")).await.expect("nothing to do");
     assert!(futures::poll!(&mut changed).is_pending(), "nothing was written");
-    roster.set_certificate(NodeId(1), Fingerprint::of(b"new"), NOW).await.expect("noted");
+    roster.set_certificate(NodeId(1), Fingerprint::of(b"new"), NOW).await.expect("stored");
     let node = &roster.nodes().await.expect("lists")[0];
     assert_eq!((node.address.as_str(), node.key), ("10.0.0.1:8426", Fingerprint::of(b"new")));
     roster.remove(NodeId(1), NOW).await.expect("removed");
@@ -225,11 +225,11 @@ fn malformed_node_addresses_are_rejected() {
 proptest! {
     #[test]
     fn cluster_identifiers_round_trip(id: [u8; 16], hash: [u8; 32]) {
-        prop_assert_eq!(ClusterId(id).to_string().parse::<ClusterId>().expect("own text"), ClusterId(id));
-        prop_assert_eq!(Fingerprint(hash).to_string().parse::<Fingerprint>().expect("own text"), Fingerprint(hash));
+        prop_assert_eq!(ClusterId(id).to_string().parse::<ClusterId>().expect("parses"), ClusterId(id));
+        prop_assert_eq!(Fingerprint(hash).to_string().parse::<Fingerprint>().expect("parses"), Fingerprint(hash));
         let token = JoinSecret::random();
         prop_assert!(token.expose().bytes().all(|octet| octet.is_ascii_alphanumeric()));
-        prop_assert_eq!(token.expose().parse::<JoinSecret>().expect("own text").hash(), token.hash());
+        prop_assert_eq!(token.expose().parse::<JoinSecret>().expect("parses").hash(), token.hash());
     }
 
     #[test]

@@ -64,11 +64,13 @@ impl NewAccount {
 }
 
 impl Directory {
-    /// Creates an account. Before the account is written, `init_mailboxes` creates its data in other stores,
-    /// so that no account is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the id
-    /// was used before (the stores were restored to different moments), and another id is tried. Fails with
-    /// `Exists` if the address is already an account or alias. A crash after `init_mailboxes` but before the
-    /// account is written leaves unreachable mailboxes; their account id is not reused.
+    /// Creates an account. Fails with `Exists` if the address is already an account, alias or group.
+    ///
+    /// Before the account is written, `init_mailboxes` creates its data in other stores, so that no account
+    /// is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the id was used before
+    /// (the stores were restored to different points in time), and another id is tried. A crash after
+    /// `init_mailboxes` but before the account is written leaves unreachable mailboxes; their account id is
+    /// not reused.
     pub async fn create_account<F>(
         &self,
         new: NewAccount,
@@ -192,8 +194,7 @@ impl Directory {
         .await
     }
 
-    /// Lists the deleted accounts for which mail still has to be removed, lowest id first, starting after
-    /// `after`.
+    /// Lists the deleted accounts whose mail has yet to be removed, lowest id first, starting after `after`.
     pub async fn deleted_accounts(
         &self,
         after: Option<AccountId>,
@@ -288,7 +289,7 @@ pub(super) async fn check_exists(tx: &mut Transaction, account: AccountId) -> Re
     }
 }
 
-/// Returns the error for the deletion of an account that is under a legal hold.
+/// Returns the error for an attempt to delete an account that is under a legal hold.
 pub fn held_error(address: &Address) -> Error {
     let text =
         format!("{address} is under a legal hold: an administrator of the server must release it first");
@@ -299,12 +300,12 @@ fn taken(address: &Address) -> Error {
     Error::Exists(format!("address {address}").into())
 }
 
-/// Checks the name of a person or group.
+/// Checks that the display name of a person or group is not too long and has no control characters.
 pub fn check_display_name(name: &str) -> Result<()> {
     let most = limits::ACCOUNT_NAME_OCTETS;
     match name.len() > most || name.chars().any(char::is_control) {
         true => {
-            Err(Error::Invalid(format!("a name has at most {most} octets and no control characters").into()))
+            Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into()))
         }
         false => Ok(()),
     }
@@ -313,12 +314,13 @@ pub fn check_display_name(name: &str) -> Result<()> {
 pub(super) fn check(account: &Account) -> Result<()> {
     check_display_name(&account.name)?;
     if account.shared && account.password_hash.is_some() {
-        return Err(Error::Invalid("a shared mailbox has no password: its members log in".into()));
+        return Err(Error::Invalid("a shared mailbox has no password: members use their own logins".into()));
     }
     check_targets(&account.address, &account.forward)
 }
 
-/// Checks the targets of an alias, or the forward addresses of an account.
+/// Checks the targets of an alias, or the forward addresses of an account. `TooLarge` if there are too many;
+/// `Invalid` if they include `from`.
 pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     if targets.len() > limits::ALIAS_TARGETS {
         let (is, most) = (targets.len(), limits::ALIAS_TARGETS);

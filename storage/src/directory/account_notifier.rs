@@ -24,7 +24,7 @@ impl Shards {
         self.0.insert(bell_of(account));
     }
 
-    /// Returns all channels.
+    /// Returns the set of all channels.
     pub(super) fn full() -> Self {
         Self((0..ACCOUNT_NOTIFIER_SHARDS).collect())
     }

@@ -27,7 +27,7 @@ pub struct ApiToken {
     pub expires: Timestamp,
     /// Whether the token is limited to requests that change nothing.
     pub is_read_only: bool,
-    /// The only domains that it may administer; `None`: all domains that the account may administer.
+    /// Restricts the token to these domains. With `None`, it covers all domains that the account administers.
     pub domains: Option<BTreeSet<DomainId>>,
 }
 

@@ -15,26 +15,26 @@ use crate::kv::{RangeOptions, Transaction};
 use crate::types::{AccountId, Timestamp};
 use crate::{Error, Result, limits};
 
-/// A password of one program.
+/// An additional password of an account, for use by one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password. A restricted password is hashed differently, so that older releases do not find
-    /// it. They would ignore its restrictions.
+    /// Hash of the password. A restricted password is hashed differently, to hide it from older releases,
+    /// which would ignore its restrictions.
     pub id: [u8; 16],
     /// Name that the password's owner has chosen, such as the name of a phone.
     pub name: String,
     /// When it was created, by the wall clock.
     pub created: Timestamp,
-    /// When it was last used, with a precision of one hour; `None`: never.
+    /// When it was last used, with a precision of one hour; `None` if it was never used.
     pub last_used: Option<Timestamp>,
     /// Keys that verify the password with SCRAM. `None` if the password was created before SCRAM keys were
     /// stored and has not been used since.
     pub scram: Option<ScramKeys>,
-    /// Where and how long it works.
+    /// Limits on the password's protocols and lifetime.
     pub restrictions: Restrictions,
 }
 
-/// Where and how long an app password works. The default: everywhere, until it is deleted.
+/// Limits on an app password's protocols and lifetime. The default has no limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Restrictions {
     /// Names of the protocols in which the password works. If the list is empty, it works in all protocols.
@@ -169,7 +169,7 @@ impl Directory {
         Ok(self.next_app_password(None, lacks_keys).await?.is_none())
     }
 
-    /// Ends the open sessions of each account that has an app password that expired by `now`. This happens
+    /// For each app password that has expired by `now`, ends the open sessions of its account. This happens
     /// once per expired password. Programs that use other passwords can log in again.
     pub async fn end_sessions_of_expired_app_passwords(&self, now: Timestamp) -> Result<()> {
         let is_due = |record: &mut AppPasswordRecord| {
@@ -269,7 +269,7 @@ mod tests {
     use crate::kv::{Database, MemoryEngine};
     use crate::types::Secret;
 
-    /// The record as it is in releases that do not know restrictions.
+    /// The record layout of releases that predate restrictions.
     #[derive(Serialize, Deserialize)]
     struct OlderRecord {
         id: [u8; 16],

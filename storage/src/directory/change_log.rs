@@ -94,7 +94,7 @@ pub(super) fn announce(version: &watch::Sender<u64>, stamp: [u8; 10]) {
     });
 }
 
-/// Deletes entries older than `kept`, up to a limit per call, and returns their number.
+/// Deletes entries older than `kept`, up to a limit per call, and returns how many were deleted.
 pub(super) async fn trim(database: &Database, kept: Duration) -> Result<usize> {
     let mut tx = database.begin();
     let options =

@@ -95,7 +95,7 @@ impl Directory {
         }
     }
 
-    /// Writes the accounts, except those with an address that was taken meanwhile.
+    /// Writes the accounts, skipping any account whose address was taken meanwhile.
     async fn write(&self, drafts: &[Draft]) -> Result<Vec<Result<AccountCreation>>> {
         let written = Mutex::new(Vec::new());
         self.change(async |tx| {

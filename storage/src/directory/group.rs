@@ -1,5 +1,5 @@
-//! Groups: addresses with members, and with rules that say which senders may write to the group and which
-//! accounts may use its address as sender. A mailing list is a group with its own envelope sender.
+//! A group is an address with members. Its rules define which senders may write to the group, and which
+//! accounts may send from its address. A mailing list is a group with its own envelope sender.
 
 use serde::{Deserialize, Serialize};
 
@@ -182,7 +182,7 @@ pub(super) fn contains(list: &[Address], address: &Address) -> bool {
 impl Directory {
     /// Creates a group without members. Initially anyone may write to a plain group, and only members may
     /// write to a mailing list. `Exists` if the address is in use; `Invalid` while a node runs a release that
-    /// does not know groups.
+    /// does not support groups.
     pub async fn create_group(&self, new: NewGroup) -> Result<AddressGroup> {
         let id = self.new_id().await?;
         let domain = self.domain(new.address.domain()).await?;
@@ -353,7 +353,7 @@ fn check(group: &AddressGroup) -> Result<()> {
     if group.is_list && !(fits && is_label && local_part.bytes().all(is_plain)) {
         // The name is restricted because it is part of the list's List-Id and return paths.
         let most = limits::LIST_NAME_OCTETS;
-        let text = format!("the name of a mailing list has at most {most} letters, digits, and - _ .");
+        let text = format!("a mailing list name may have at most {most} letters, digits, `-`, `_` or `.`");
         return Err(Error::Invalid(text.into()));
     }
     Ok(())

@@ -248,7 +248,8 @@ impl Directory {
     }
 
     /// Records that mail to a member has failed permanently. Counts at most one bounce a day. Suspends the
-    /// member after bounces on [`limits::LIST_BOUNCE_DAYS`] days, and returns whether it did so.
+    /// member after bounces on [`limits::LIST_BOUNCE_DAYS`] different days. Returns whether this call
+    /// suspended the member.
     pub async fn record_member_bounce(&self, group: &AddressGroup, member: &Address) -> Result<bool> {
         const DAY: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
         let key = keys::group_member(group.domain, group.id, &member.lookup_key());

@@ -23,7 +23,7 @@ pub struct MailRule {
     /// What happens to mail that matches. `Accept` is allowed only with a test of the sender, because other
     /// content cannot be authenticated.
     pub action: RuleAction,
-    /// Which mail matches.
+    /// The condition that mail must meet.
     pub test: RuleTest,
 }
 
@@ -38,7 +38,7 @@ pub enum RuleAction {
     Refuse,
 }
 
-/// Which mail matches a rule.
+/// The condition that mail must meet to match a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RuleTest {
     /// Mail from one of these senders.
@@ -46,7 +46,7 @@ pub enum RuleTest {
     /// Mail with a MIME part that matches one of these file extensions or media types. They are in lower
     /// case, such as `.exe`, `application/zip` or `video/*`.
     Attachment(Vec<String>),
-    /// Mail with a header field that contains a text.
+    /// Mail with a header field that contains the given text.
     Header {
         /// Name of the field.
         name: String,
@@ -55,7 +55,7 @@ pub enum RuleTest {
     },
 }
 
-/// Senders in a rule.
+/// A pattern that matches sender addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SenderPattern {
     /// One address.
@@ -65,7 +65,7 @@ pub enum SenderPattern {
 }
 
 impl RuleTest {
-    /// Returns the action's keyword in the text of a rule.
+    /// Returns the keyword of this test in the text of a rule.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Sender(_) => "sender",
@@ -79,7 +79,7 @@ impl FromStr for MailRule {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let too_long = || format!("a rule has at most {MAIL_RULE_OCTETS} octets");
+        let too_long = || format!("a rule may have at most {MAIL_RULE_OCTETS} octets");
         if text.len() > MAIL_RULE_OCTETS {
             return Err(too_long());
         }
@@ -99,12 +99,12 @@ fn parse(text: &str) -> Result<MailRule, String> {
         Some("accept") => RuleAction::Accept,
         Some("junk") => RuleAction::Junk,
         Some("refuse") => RuleAction::Refuse,
-        _ => return Err("begin with accept, junk or refuse".into()),
+        _ => return Err("it must begin with accept, junk or refuse".into()),
     };
     let (kind, values) = (words.next(), words.collect::<Vec<_>>());
     let test = match kind {
         Some(kind @ ("sender" | "attachment" | "header")) if values.is_empty() => {
-            return Err(format!("name what to look for after {kind}"));
+            return Err(format!("a value is missing after {kind}"));
         }
         Some("sender") => RuleTest::Sender(values.into_iter().map(sender).collect::<Result<_, _>>()?),
         Some("attachment" | "header") if action == RuleAction::Accept => {
@@ -114,7 +114,7 @@ fn parse(text: &str) -> Result<MailRule, String> {
             RuleTest::Attachment(values.into_iter().map(attachment).collect::<Result<_, _>>()?)
         }
         Some("header") => header(&values.join(" "))?,
-        _ => return Err("the second word is sender, attachment or header".into()),
+        _ => return Err("the second word must be sender, attachment or header".into()),
     };
     Ok(MailRule { action, test })
 }
@@ -142,7 +142,7 @@ fn attachment(word: &str) -> Result<String, String> {
     };
     match is_valid {
         true => Ok(word.to_ascii_lowercase()),
-        false => Err(format!("{word:?} is no type such as .exe, application/zip or video/*")),
+        false => Err(format!("{word:?} is not a file type such as .exe, application/zip or video/*")),
     }
 }
 
@@ -219,8 +219,8 @@ mod tests {
             ("junk sender", "after sender"),
             ("junk sender *@a.example", "neither an address"),
             ("junk sender a.example,b.example", "neither an address"),
-            ("junk attachment exe", "no type"),
-            ("junk attachment .exe,.js", "no type"),
+            ("junk attachment exe", "not a file type"),
+            ("junk attachment .exe,.js", "not a file type"),
             ("junk header Subject casino", "NAME: TEXT"),
             ("junk header Subject: a\r\nb", "control character"),
             ("accept header X-Good", "can be forged"),

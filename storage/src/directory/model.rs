@@ -25,7 +25,7 @@ pub struct Domain {
     pub dkim: Vec<DkimKey>,
     /// When it was created.
     pub created: Timestamp,
-    /// How incoming mail for the domain is judged.
+    /// Filtering policy for the domain's incoming mail.
     pub policy: DomainPolicy,
     /// Whether other servers must use TLS to send mail to the domain (MTA-STS). With `None`, no policy is
     /// published.
@@ -44,8 +44,8 @@ pub struct Domain {
     pub personal_aliases: u32,
 }
 
-/// The other server that hosts a domain's mailboxes. This system relays to it the mail for all recipients
-/// that are not accounts or aliases here.
+/// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
+/// aliases is relayed to this server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DomainRelay {
     /// Name or IP address of the server. No MX lookup is done for the name.
@@ -67,7 +67,7 @@ pub enum StsMode {
     Enforce,
 }
 
-/// How a domain judges incoming mail. For a field that is `None`, the server's setting applies.
+/// A domain's filtering policy for incoming mail. For a field that is `None`, the server's setting applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DomainPolicy {
     /// Action for mail that fails DMARC, if the author's domain asks to quarantine or reject it.
@@ -166,8 +166,8 @@ pub struct ScramVerifier {
 /// The [`ScramVerifier`] of one password, encrypted with the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ScramKeys {
-    /// Short hash of the password's stored hash. It ties the keys to that password, so the keys become
-    /// invalid when the password is replaced, no matter by which means.
+    /// Short hash of the password's stored hash. It ties the keys to that password, so replacing the password
+    /// by any means invalidates the keys.
     pub(super) password: [u8; 16],
     pub(super) sealed: Vec<u8>,
 }
@@ -187,7 +187,7 @@ pub struct Account {
     pub password_hash: Option<Secret<String>>,
     /// Quota for its mail, in octets; `None`: only the domain's quota applies.
     pub quota_octets: Option<u64>,
-    /// A disabled account accepts no logins. It still receives mail, so that a suspension loses none.
+    /// A disabled account accepts no logins. It still receives mail, so no mail is lost meanwhile.
     pub enabled: bool,
     /// Addresses to which its mail is forwarded.
     pub forward: Vec<Address>,
@@ -250,7 +250,7 @@ pub struct DeletedAccount {
     pub id: AccountId,
     /// The domain that it belonged to, which may have been deleted too.
     pub domain: DomainId,
-    /// The address that it had, which another account may have by now.
+    /// Its former address, which may now belong to another account.
     pub address: Address,
     /// When it was deleted.
     pub deleted: Timestamp,
@@ -340,8 +340,8 @@ pub struct FilterScriptEntry {
     pub name: String,
     /// Length of its text in octets.
     pub octets: usize,
-    /// Whether it is an account's active script, or the domain's script that runs before the scripts of
-    /// accounts.
+    /// For an account's script: whether it is active. For a domain's script: whether it runs before the
+    /// scripts of the accounts.
     pub is_active: bool,
     /// Whether it is the domain's script that runs after the scripts of accounts.
     pub is_active_after: bool,

@@ -1,11 +1,11 @@
-//! Password hints: a few bits of a password's keyed hash. They decide which password checks run first while a node
-//! is under attack (`docs/decisions/0023`).
+//! Password hints: a few bits of a password's keyed hash. They decide which password checks run first while a
+//! node is under attack (`docs/decisions/0023`).
 
 use super::Directory;
 use crate::types::Secret;
 
-/// Number of different hints. One of this many wrong passwords matches a hint. With more hints, an attacker that
-/// has stolen both the data and the cluster key could skip more hashes.
+/// Number of distinct hint values. A wrong password matches a hint with a probability of 1 in `HINTS`. With
+/// more values, an attacker who has stolen both the data and the cluster key could skip more hashes.
 const HINTS: u8 = 16;
 
 impl Directory {

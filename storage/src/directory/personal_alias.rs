@@ -87,7 +87,7 @@ impl Directory {
             let value = tx.get(&keys::account(owner)).await?.ok_or_else(missing)?;
             let Account { domain, address: target, .. } = AccountRecord::decode(&value)?.into();
             if alias.address.domain() != target.domain() {
-                return Err(Error::Invalid("a personal alias is in the domain of its account".into()));
+                return Err(Error::Invalid("a personal alias must be in the domain of its account".into()));
             }
             let value = tx.get(&keys::domain(domain)).await?.ok_or_else(missing)?;
             let most = self.shared.decode_domain(&value)?.personal_aliases as usize;
@@ -144,12 +144,12 @@ impl Directory {
         .await
     }
 
-    /// Deletes the personal aliases that have expired at `now`, by the store clock. Returns their number.
+    /// Deletes the personal aliases that have expired at `now`, by the store clock. Returns the count.
     pub async fn delete_expired_aliases(&self, now: Timestamp) -> Result<usize> {
         self.delete_all_indexed(keys::aliases_expired_at(now)).await
     }
 
-    /// Deletes the aliases that are listed in a range of index keys, and returns their number.
+    /// Deletes the aliases that are listed in a range of index keys, and returns the count.
     pub(super) async fn delete_all_indexed(&self, index: KeyRange) -> Result<usize> {
         let mut deleted = 0;
         loop {

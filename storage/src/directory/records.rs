@@ -51,8 +51,8 @@ pub(super) struct DomainRecord {
     /// Host, port, and whether every address is a recipient.
     #[serde(default)]
     relay: Option<(String, u16, bool)>,
-    /// Set only once all nodes read [`DataFormat::SECOND_FACTOR`]. The same holds for the second factor of
-    /// accounts.
+    /// Set only after all nodes can read [`DataFormat::SECOND_FACTOR`]. The same applies to `second_factor`
+    /// in account records.
     #[serde(default)]
     needs_second_factor: bool,
     #[serde(default)]

@@ -92,7 +92,7 @@ impl Directory {
 
 /// Returns the error for a write in a data format that some nodes cannot read yet.
 pub(super) fn not_yet() -> Error {
-    Error::Invalid("domains can relay their mail once all nodes run this release".into())
+    Error::Invalid("domains cannot relay their mail until all nodes run this release".into())
 }
 
 fn check(domain: &DomainName, addresses: &[Address]) -> Result<()> {

@@ -81,10 +81,14 @@ pub fn is_role(local_part: &str) -> bool {
 }
 
 impl Directory {
-    /// Resolves an address: follows nested aliases, alias domains, forwards, details after `+`, catch-all, the owners of
-    /// groups, and `postmaster` and `abuse` of every domain. Does not list the members of groups. `Unavailable` if the
-    /// expansion exceeds [`limits::EXPANSION_RECIPIENTS`] or [`limits::EXPANSION_DEPTH`], if no account can be
-    /// postmaster yet, or if the database is unavailable and the local replica has no such address.
+    /// Resolves an address. Follows nested aliases, alias domains, forwards, details after `+`, catch-all,
+    /// the owners of groups, and `postmaster` and `abuse` of every domain. Does not expand groups to their
+    /// members.
+    ///
+    /// Fails with `Unavailable` if:
+    /// - the expansion exceeds [`limits::EXPANSION_RECIPIENTS`] or [`limits::EXPANSION_DEPTH`],
+    /// - there is no account yet that can act as postmaster, or
+    /// - the database is unavailable and the local replica has no such address.
     pub async fn resolve(&self, address: &Address) -> Result<Resolution> {
         let lookup = self.lookup();
         let found = lookup.resolve(address).await?;
@@ -258,8 +262,8 @@ impl Lookup<'_> {
         }
     }
 
-    /// Returns the recipient of a domain's role addresses: the domain's contact if it has one, otherwise the
-    /// system's postmaster, otherwise the oldest account.
+    /// Returns the recipient of a domain's role addresses. Tries, in this order: the domain's contact, the
+    /// system's postmaster, the domain's oldest account, and the oldest account of the default domain.
     async fn role(&self, domain: &Domain) -> Result<ExpansionStep> {
         let settings = self.settings().await?;
         for named in [&domain.contact, &settings.postmaster].into_iter().flatten() {
@@ -436,8 +440,8 @@ impl ExpansionResult {
         Resolution::Deliver { accounts, forwards, groups, external }
     }
 
-    /// Returns whether mail from `place` reaches a goal address, passing only through addresses for which
-    /// `is_passed` holds.
+    /// Returns whether mail to `place` reaches an address that satisfies `is_goal`, passing only through
+    /// addresses that satisfy `is_passed`.
     fn leads_to(
         &self,
         place: &ExpansionNode,

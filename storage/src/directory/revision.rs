@@ -21,8 +21,8 @@ pub(super) fn of_record(record: &impl Record) -> String {
 }
 
 impl Revised for Account {
-    /// The revision leaves out the state of sessions. It also leaves out password hashes, because a login may
-    /// replace them.
+    /// The revision leaves out the session epoch and the second factor. It also leaves out password hashes
+    /// and SCRAM keys, because a login may change them.
     fn revision(&self) -> String {
         let hidden = || Secret::new(String::new());
         let temporary = self.temporary_password.as_ref();

@@ -138,5 +138,5 @@ fn short_hash(stored_hash: &[u8]) -> [u8; 16] {
 }
 
 fn first_half(hash: blake3::Hash) -> [u8; 16] {
-    *hash.as_bytes().first_chunk().expect("32 octets hold 16")
+    *hash.as_bytes().first_chunk().expect("a hash is longer than 16 octets")
 }

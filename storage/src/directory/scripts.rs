@@ -158,8 +158,8 @@ impl Directory {
         .await
     }
 
-    /// Renames a script of an account; an active script stays active. `NotFound` if there is no script
-    /// `from`; `Exists` if there is a script `to`; `Invalid` if the new name is not allowed.
+    /// Renames a script of an account; an active script stays active. `NotFound` if no script is named
+    /// `from`; `Exists` if a script is already named `to`; `Invalid` if the new name is not allowed.
     pub async fn rename_script(&self, account: AccountId, from: &str, to: &str) -> Result<()> {
         check_name(to)?;
         let owner = ScriptOwner::Account(account);
@@ -191,7 +191,7 @@ fn missing(name: &str) -> Error {
     Error::NotFound(format!("script {name:?}").into())
 }
 
-/// Reads the script that the key `active` names.
+/// Reads the script whose name is stored under the key `active`.
 async fn read_active(
     source: &ReadSource,
     active: bytes::Bytes,
@@ -203,8 +203,8 @@ async fn read_active(
     Ok(Some(FilterScript { name, text: ScriptRecord::decode(&value)?.text }))
 }
 
-/// Returns the names of the active scripts. An account has only the first of the two. For a domain, they are
-/// the scripts that run before and after the scripts of its accounts.
+/// Returns the names of the active scripts: `[active, None]` for an account, and `[before, after]` for a
+/// domain.
 async fn active_in(tx: &mut Transaction, owner: ScriptOwner) -> Result<[Option<String>; 2]> {
     let keys = match owner {
         ScriptOwner::Account(account) => [Some(keys::active_script(account)), None],
@@ -248,6 +248,6 @@ fn check_name(name: &str) -> Result<()> {
     let is_valid = !name.is_empty() && name.chars().count() <= limits::SCRIPT_NAME_CHARACTERS;
     match is_valid && name.chars().all(is_allowed) {
         true => Ok(()),
-        false => Err(Error::Invalid("a script's name has 1 to 128 characters, no control characters".into())),
+        false => Err(Error::Invalid("script name: 1 to 128 characters, no control characters".into())),
     }
 }

@@ -111,7 +111,7 @@ impl Directory {
     }
 
     /// Stores a new secret, replacing any unconfirmed secret. `Exists` if the account has a confirmed second
-    /// factor; `Invalid` while a node runs a release that does not know second factors.
+    /// factor; `Invalid` while a node runs a release that does not support second factors.
     pub async fn start_second_factor(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Result<()> {
         let record = SecondFactorRecord {
             secret: self.shared.seal_secret(account, secret),
@@ -218,8 +218,8 @@ async fn account_in(tx: &mut Transaction, account: AccountId) -> Result<AccountR
     }
 }
 
-/// Records in the account whether it has a second factor, in which case mail programs need app passwords.
-/// Ends the sessions of mail programs.
+/// Sets the account's `second_factor` flag, and ends the sessions of mail programs. While the flag is set,
+/// mail programs need app passwords.
 async fn set_flag(tx: &mut Transaction, account: AccountId, is_on: bool) -> Result<Vec<CacheKey>> {
     let mut record = account_in(tx, account).await?;
     record.set_second_factor(is_on);

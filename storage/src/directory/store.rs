@@ -48,7 +48,7 @@ impl Default for DirectoryConfig {
 
 pub(super) struct Shared {
     pub(super) config: DirectoryConfig,
-    /// Key that encrypts DKIM keys. Tests that use no DKIM keys leave it unset.
+    /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
     pub(super) cluster_key: OnceLock<Secret<[u8; 32]>>,
     pub(super) database: Database,
     pub(super) cache: Cache,
@@ -77,7 +77,7 @@ impl Directory {
     /// read the local replica. `Unavailable` if there is no readable replica.
     pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
         let replica = database.local_replica();
-        let replica = replica.ok_or_else(|| Error::Unavailable("a local replica of the directory".into()))?;
+        let replica = replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
         let (cache, seen) = (Cache::new(), change_log::stamp(replica.get(&keys::latest()).await?));
         cache.mark_never_synced();
         Ok(Self::start(database, config, cache, seen))
@@ -108,9 +108,9 @@ impl Directory {
         }
     }
 
-    /// Returns a handle that updates, renames or deletes an account, domain, alias, group or the settings
-    /// only if that object meets the precondition, and fails with `Changed` otherwise. The precondition is
-    /// checked in the transaction that makes the change.
+    /// Returns a handle for conditional changes. An update, rename or deletion through this handle fails with
+    /// `Changed` unless its object (an account, domain, alias, group or the settings) meets the precondition.
+    /// The precondition is checked in the transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }
@@ -180,7 +180,7 @@ impl Directory {
             return Ok(id);
         }
         *ids = self.reserve_ids(limits::DIRECTORY_IDS_TAKEN).await?;
-        ids.next().ok_or_else(|| Error::Unavailable("ids".into()))
+        ids.next().ok_or_else(|| Error::Unavailable("no directory ids reserved".into()))
     }
 
     /// Skips the ids that may have been assigned before data was lost; does nothing if there was no loss.

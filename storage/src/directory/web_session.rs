@@ -16,7 +16,7 @@ use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 use crate::{Error, Result, limits};
 
-/// A browser session, which a login has created.
+/// A browser session, created by a login.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebSession {
     /// Hash of the secret that the browser sends. Only the hash is stored, so that a copy of the database

@@ -18,7 +18,7 @@ pub fn check(check: Check, octets: &Bytes) {
 /// Asserts that decoding and encoding round-trip. `again` decodes octets and encodes the result.
 pub(crate) fn assert_round_trip(octets: &Bytes, again: impl Fn(&Bytes) -> Result<Bytes>) -> Result<()> {
     let stored = again(octets)?;
-    assert_eq!(again(&stored).expect("decoding what was just encoded"), stored);
+    assert_eq!(again(&stored).expect("the re-encoded value decodes"), stored);
     Ok(())
 }
 

@@ -57,7 +57,7 @@ mod tests {
 
     fn set_back(activity: &mut CommitActivity) {
         activity.opened =
-            activity.opened.checked_sub(Duration::from_secs(60)).expect("the machine has run for longer");
+            activity.opened.checked_sub(Duration::from_secs(60)).expect("uptime exceeds a minute");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Data formats: neighbouring releases run side by side during an upgrade, so a new form of stored data is
+//! Data formats: consecutive releases run side by side during an upgrade, so a new form of stored data is
 //! written only once every node can read it ([`Transaction::may_write`](super::Transaction::may_write)).
 
 use std::sync::Arc;

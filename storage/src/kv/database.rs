@@ -66,7 +66,7 @@ impl Database {
         Self { engine, clock, commits, formats }
     }
 
-    /// Returns the record of the formats that all nodes read.
+    /// Returns the highest data format that all nodes can read.
     pub(crate) fn formats(&self) -> &CommonFormat {
         &self.formats
     }
@@ -76,7 +76,7 @@ impl Database {
         Arc::ptr_eq(&self.engine, &other.engine)
     }
 
-    /// Returns this node's own, possibly stale replica; see [`LocalReplica`].
+    /// Returns this node's local replica, which may be stale; see [`LocalReplica`].
     pub fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
         self.engine.local_replica()
     }
@@ -168,8 +168,8 @@ impl Database {
         self.run_once_with_retention(operation, limits::OPERATION_RETENTION, body)
     }
 
-    /// Like [`Database::run_once`], but keeps the result for the given time, which must be longer than any
-    /// caller keeps retrying.
+    /// Like [`Database::run_once`], but retains the result for the duration `kept`, which must exceed the
+    /// longest time that any caller retries.
     pub fn run_once_with_retention<'a, T, F>(
         &'a self,
         operation: OperationId,
@@ -194,7 +194,7 @@ impl Database {
         })
     }
 
-    /// Deletes operation results that have expired at `now`, and returns their number. Meant to be called by
+    /// Deletes operation results that have expired at `now`, and returns the count. Meant to be called by
     /// a background worker.
     pub async fn delete_expired_results(&self, now: Timestamp) -> Result<usize> {
         let mut removed = 0;

@@ -189,7 +189,7 @@ pub trait Engine: Send + Sync + 'static {
         limits::TRANSACTION_LIFETIME
     }
 
-    /// Returns this node's own replica, for callers that accept stale data. `None` if the node has no
+    /// Returns this node's local replica, for callers that accept stale data. `None` if the node has no
     /// readable replica.
     fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
         None

@@ -48,8 +48,8 @@ pub(crate) async fn is_done(tx: &mut Transaction, operation: OperationId) -> Res
     Ok(tx.get_snapshot(&key(operation)).await?.is_some())
 }
 
-/// Stores the result of an operation until the given time of the store clock. The transaction must have
-/// called [`load_result`] before.
+/// Stores the result of an operation. It expires at `until`, on the store clock. The transaction must call
+/// [`load_result`] first.
 pub fn store_result<T: Serialize>(
     tx: &mut Transaction,
     operation: OperationId,

@@ -36,7 +36,7 @@ pub mod subspace {
     pub const OPERATION_EXPIRY: u8 = b'i';
     /// Recipients to which each account has sent mail within the last day.
     pub const SENT: u8 = b's';
-    /// Steps in the life of each message.
+    /// Message trace: the processing steps of each message.
     pub const TRACE: u8 = b'T';
     /// Records of expunged messages, kept so that they can be restored.
     pub const EXPUNGED: u8 = b'Y';
@@ -78,8 +78,8 @@ pub mod subspace {
     pub const SEARCH: u8 = b'x';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Index of the access control lists by the users that they name. This subspace also records the
-    /// mailboxes of other accounts from which a user has unsubscribed.
+    /// Index of the access control lists by grantee. This subspace also records which mailboxes of other
+    /// accounts a user has unsubscribed from.
     pub const GRANT: u8 = b'h';
     /// Lease of the node that makes backups, and the result of the last backups.
     pub const BACKUP: u8 = b'k';
@@ -96,8 +96,9 @@ pub mod subspace {
     pub const ENGINE: u8 = 0xff;
 }
 
-/// Writes a key. Numbers are big-endian. In octet strings 0 is escaped as `00 FF`, and `00` ends the string,
-/// so that a string sorts before all longer strings that start with it, whatever key part follows.
+/// Builds a key. Numbers are big-endian. In octet strings, a zero octet is escaped as `00 FF`, and `00` ends
+/// the string. A string therefore sorts before all longer strings that start with it, whatever key part
+/// follows.
 #[derive(Debug, Default)]
 pub struct KeyWriter(BytesMut);
 

@@ -22,7 +22,7 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Offset of the holder's data format in a lease. The first release did not write a data format.
 const HOLDER_AND_NUMBER_OCTETS: usize = 24;
 
-/// A node's access to a lease.
+/// A node's handle to a lease.
 pub struct Lease {
     db: Database,
     key: Bytes,
@@ -34,8 +34,8 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// Returns access to the lease stored under `key`. With a node id, a restarted node still owns the lease
-    /// of its earlier process. `single_node` means that no other process uses the database.
+    /// Creates a handle to the lease stored under `key`. With a `node_id`, a restarted node still owns the
+    /// lease of its earlier process. `single_node` means that no other process uses the database.
     pub fn new(db: Database, key: Bytes, node_id: Option<u64>, single_node: bool) -> Self {
         let holder = node_id.map_or_else(rand::random, |node| u128::from(node).to_be_bytes());
         Self { db, key, holder, single_node, seen: None }

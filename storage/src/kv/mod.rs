@@ -7,7 +7,7 @@
 //! skipped after a data loss), [`idempotency`] (results stored under operation ids), [`data_format`] (which
 //! forms of stored data all nodes read), [`database`] with `retry` (runs transaction closures) and
 //! `commit_activity` (tracks whether commits succeed), [`lease`] (elects a node for background work), the
-//! engines, `replica_database` (reads a node's own replica like a database) and `replica_observer` (observes
+//! engines, `replica_database` (reads the local replica like a database) and `replica_observer` (observes
 //! the changes of that replica).
 
 pub mod key;

@@ -33,7 +33,7 @@ impl Entry {
                 .iter()
                 .fold(beneath, |value, operation| Some(operation.apply(value.as_deref())))),
             Self::Unreadable => {
-                Err(Error::Invalid("read of a value that is known only at the commit".into()))
+                Err(Error::Invalid("cannot read a versionstamped value before the commit".into()))
             }
         }
     }

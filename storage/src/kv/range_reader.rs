@@ -19,7 +19,7 @@ impl Transaction {
 
 /// A range read in progress. Only the part read so far becomes a read conflict, so a reader that stops early
 /// does not conflict with writes further on.
-#[must_use = "a reader reads nothing until asked"]
+#[must_use = "a reader does nothing until `next` or `collect` is called"]
 pub struct RangeReader<'t> {
     transaction: &'t mut Transaction,
     range: KeyRange,
@@ -179,7 +179,7 @@ mod tests {
         transaction.get(b"b").await.expect("reads");
         let mut reader = transaction.range(KeyRange::prefix(b"a"), RangeOptions::default());
         is_away.store(true, SeqCst);
-        reader.next().await.expect_err("the store is away");
+        reader.next().await.expect_err("the store is unavailable");
         is_away.store(false, SeqCst);
         assert!(reader.next().await.expect("reads").is_some());
     }

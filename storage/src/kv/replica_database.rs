@@ -1,4 +1,5 @@
-//! Reads a node's own replica through the transaction interface, so that code written for databases works on it.
+//! Exposes the local replica through the transaction interface, so that code written for a `Database` can
+//! read it.
 
 use std::sync::Arc;
 use std::time::Duration;

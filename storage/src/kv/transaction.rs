@@ -44,10 +44,10 @@ impl Transaction {
         Self { engine, clock, commits, formats, overlay, commit, started: None, octets: 0, first_error: None }
     }
 
-    /// Returns whether stored data may use a form that `format` introduced. That is allowed once every node
-    /// of the cluster can read the format; stopped nodes count, removed nodes do not. Until then (that is,
-    /// during an upgrade) the caller writes the earlier form, which all releases read. Once this function has
-    /// returned true, no node can go back to a release that cannot read the format.
+    /// Returns whether data may be written in `format`. This requires that every node of the cluster can read
+    /// the format; stopped nodes count, removed nodes do not. Until then, during an upgrade, the caller
+    /// writes the earlier form, which all releases read. Once this function has returned true, no node can be
+    /// downgraded to a release that cannot read the format.
     ///
     /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
     /// which has no node list, only running nodes count.
@@ -78,7 +78,7 @@ impl Transaction {
         self.read(key, true).await
     }
 
-    /// Returns the values of several keys in the order of `keys`. The keys are read at the same time, because
+    /// Returns the values of several keys in the order of `keys`. The keys are read concurrently, because
     /// each read may be a round trip to another node. If `snapshot` is true, no read conflicts are added.
     pub async fn get_many(&mut self, keys: &[Bytes], snapshot: bool) -> Result<Vec<Option<Bytes>>> {
         for key in keys {

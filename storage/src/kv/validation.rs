@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn engine_keys_cannot_be_read() {
         let all = KeyRange::new(&[0][..], &[subspace::ENGINE][..]);
-        check_read(&all).expect("the largest range");
+        check_read(&all).expect("the largest range is valid");
         for end in [&[subspace::ENGINE, 0][..], &[subspace::ENGINE, b'z']] {
             let refused = check_read(&KeyRange::new(&[0][..], end));
             assert!(matches!(refused, Err(Error::Invalid(_))), "{refused:?}");

@@ -102,7 +102,7 @@ impl WatchGuard {
 impl Drop for WatchGuard {
     fn drop(&mut self) {
         let mut keys = self.watches.keys.lock();
-        // Only this guard and the registry still hold the `Notify`, so the key has no other watcher.
+        // If only this guard and the registry hold the `Notify`, the key has no other watcher.
         if Arc::strong_count(&self.changed) <= 2 {
             keys.remove(&self.key);
         }
@@ -143,11 +143,11 @@ mod tests {
         let watches = Arc::new(WatchRegistry::default());
         let key = |number: usize| Bytes::from(number.to_be_bytes().to_vec());
         let register = |number: usize| watches.register(key(number));
-        let held: Vec<_> = (0..limits::WATCHED_KEYS).map(|number| register(number).expect("room")).collect();
+        let held: Vec<_> = (0..limits::WATCHED_KEYS).map(|number| register(number).expect("fits")).collect();
         assert!(matches!(register(limits::WATCHED_KEYS), Err(Error::Overloaded(_))));
         register(0).expect("a key that is already watched does not count again");
         drop(held);
         assert!(watches.is_empty());
-        register(limits::WATCHED_KEYS).expect("room again");
+        register(limits::WATCHED_KEYS).expect("dropped watches no longer count");
     }
 }

@@ -109,8 +109,8 @@ fn compress(plain: &[u8], out: &mut Vec<u8>) -> bool {
     }
 }
 
-/// Decrypts and decompresses a frame that has `plain_octets` of plaintext. Never allocates more than that for
-/// the result, even if the frame declares a larger size.
+/// Decrypts and decompresses a frame whose plaintext is `plain_octets` long. Never allocates a larger result
+/// buffer, even if the frame declares a larger size.
 pub(in crate::bodies) fn open(
     key: &BodyKey,
     frame: FrameNumber,
@@ -164,7 +164,7 @@ mod tests {
             let chunk = &plain[start..plain.len().min(start + FRAME_OCTETS)];
             lengths.push(sealer.seal(chunk, number + 1 == count, &mut out));
         }
-        (domain.open_body_key(BODY, &wrapped).expect("own key"), out, lengths)
+        (domain.open_body_key(BODY, &wrapped).expect("the body key unwraps"), out, lengths)
     }
 
     fn open_all(key: &BodyKey, sealed: &[u8], lengths: &[u32], size: u64) -> Result<Vec<u8>> {
@@ -192,7 +192,7 @@ mod tests {
         #[test]
         fn encrypted_frames_round_trip(plain in octets()) {
             let (key, sealed, lengths) = seal_all(&plain);
-            prop_assert_eq!(open_all(&key, &sealed, &lengths, plain.len() as u64).expect("opens"), plain);
+            prop_assert_eq!(open_all(&key, &sealed, &lengths, plain.len() as u64).expect("decrypts"), plain);
         }
 
         #[test]

@@ -44,7 +44,7 @@ impl fmt::Debug for WrappedKey {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::bodies) struct WrappedDomainKey(pub(in crate::bodies) [u8; WRAPPED_DOMAIN_KEY_OCTETS]);
 
-/// Key that wraps all domain keys; given by the operator.
+/// Key that wraps all domain keys. The operator supplies it.
 pub(in crate::bodies) struct ClusterKey(LessSafeKey);
 
 impl ClusterKey {
@@ -194,7 +194,7 @@ mod tests {
         let cluster = ClusterKey::new(&Secret::new([1; 32]));
         let key = DomainKey::random();
         let wrapped = cluster.wrap(DomainId(7), &key);
-        let opened = cluster.unwrap(DomainId(7), &wrapped).expect("own key");
+        let opened = cluster.unwrap(DomainId(7), &wrapped).expect("the domain key unwraps");
         assert_eq!(opened.0.expose(), key.0.expose());
         assert!(matches!(cluster.unwrap(DomainId(8), &wrapped), Err(Error::Corrupt(_))));
         let other = ClusterKey::new(&Secret::new([2; 32]));
@@ -219,7 +219,7 @@ mod tests {
             assert!(key.open(wrong, &sealed, &mut [0; 6]).is_err());
         }
         let mut opened = [0; 6];
-        key.open(frame, &sealed, &mut opened).expect("its place");
+        key.open(frame, &sealed, &mut opened).expect("the frame decrypts at its original position");
         assert_eq!(&opened, b"octets");
     }
 }

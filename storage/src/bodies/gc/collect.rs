@@ -37,7 +37,7 @@ impl BodyStore {
         settled.and(unreferenced).and(rewritten).map(|()| collected)
     }
 
-    /// Deletes those bodies among the candidates (`b c` keys) that have no reference left.
+    /// Deletes each candidate body (`b c` keys) that has no reference left.
     async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
         let delay = self.inner.config.deletion_delay;
         let mut left = keys::candidates();

@@ -131,9 +131,9 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Returns whether the octets can be decrypted. This check keeps octets that were read incorrectly from
-    /// replacing good data. Bodies of an erased domain count as intact: they cannot be decrypted, and nothing
-    /// can be lost.
+    /// Returns whether `sealed` can be decrypted. This check prevents a corrupted read from replacing good
+    /// data. Bodies of an erased domain count as intact: they can no longer be decrypted, so there is nothing
+    /// to lose.
     async fn is_intact(&self, id: BodyId, record: &BodyRecord, sealed: &[u8]) -> Result<bool> {
         let checked = match self.stored(id, record.clone()).await {
             Ok(stored) => stored.check(sealed),

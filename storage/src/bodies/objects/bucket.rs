@@ -36,7 +36,7 @@ pub(super) struct RemoteBucket {
 }
 
 impl Bucket {
-    /// Creates a bucket on a remote service. `limits` are the timeout and the number of concurrent requests.
+    /// Wraps a bucket of a remote service. `limits` holds the timeout and the limit on concurrent requests.
     pub(super) fn remote<S>(
         store: S,
         prefix: Path,

@@ -56,9 +56,9 @@ fn must(holds: bool, what: &str) -> Result<(), Failure> {
 }
 
 impl ObjectClient {
-    /// Checks the bucket's owner and features. `Invalid` names a problem that only an operator can fix;
-    /// `Unavailable` means that the check must be repeated later. Returns `None` for a folder, which has all
-    /// features.
+    /// Checks the bucket's owner and features. Fails with `Invalid` for a problem that only an operator can
+    /// fix, and with `Unavailable` if the check must be retried later. Returns `None` for a folder, which has
+    /// all features.
     pub(crate) async fn check(&self) -> Result<Option<BucketReport>> {
         self.verify_owner().await?;
         let Some(remote) = &self.bucket.remote else { return Ok(None) };
@@ -130,9 +130,9 @@ impl CapabilityTest<'_> {
         must(self.whole(&path, 0).await? == b"0123456789"[..], "different octets came back")?;
         let range = self.objects.retried(0, || self.objects.store().get_range(&path, 3..7)).await?;
         must(range == b"3456"[..], "a range came back with different octets")?;
-        must(self.objects.size_at(&path).await? == Some(10), "its length is reported wrong")?;
+        must(self.objects.size_at(&path).await? == Some(10), "the object's size is reported incorrectly")?;
         let absent = self.objects.size_at(&self.folder.clone().join("absent")).await?;
-        must(absent.is_none(), "an object is reported that was never written")
+        must(absent.is_none(), "an object that was never written is reported to exist")
     }
 
     async fn lists(&self) -> Result<(), Failure> {
@@ -160,9 +160,9 @@ impl CapabilityTest<'_> {
         }
         let octets = PART_OCTETS as u64 + 1;
         Completion { objects, store, path: &path, id: &id, parts: &sent, octets }.run().await?;
-        must(objects.size_at(&path).await? == Some(octets), "the object's length is reported wrong")?;
+        must(objects.size_at(&path).await? == Some(octets), "the object's size is reported incorrectly")?;
         let end = objects.retried(0, || objects.store().get_range(&path, octets - 2..octets)).await?;
-        must(end == b"ab"[..], "the parts came back in another order")
+        must(end == b"ab"[..], "the parts came back in the wrong order")
     }
 
     async fn conditional(&self) -> Result<ConditionalPut, Failure> {
@@ -183,7 +183,7 @@ impl CapabilityTest<'_> {
     async fn deletes(&self) -> Result<(), Failure> {
         for path in [self.one(), self.parts()] {
             self.objects.delete_at(&path).await?;
-            must(self.objects.size_at(&path).await?.is_none(), "an object is still there")?;
+            must(self.objects.size_at(&path).await?.is_none(), "a deleted object still exists")?;
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl CapabilityTest<'_> {
             Ok::<_, E>(())
         };
         if let Err(error) = tidied.await {
-            tracing::debug!(%error, "deleting test objects from the bucket failed, a later test does it");
+            tracing::debug!(%error, "deleting test objects from the bucket failed, the next check retries");
         }
     }
 }

@@ -33,7 +33,7 @@ struct Circuit {
     failures: u64,
 }
 
-/// Counts of failed reads and failed writes at a certain moment.
+/// Snapshot of the counts of failed reads and failed writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Failures {
     reads: u64,
@@ -79,8 +79,8 @@ impl CircuitBreaker {
         self.0.borrow().failures()
     }
 
-    /// Waits until the object store has recovered from a failure that is not counted in `known`. That is the
-    /// case when reads or writes have failed since `known` was taken, and their circuit has closed again.
+    /// Waits until the object store has recovered from a failure that is newer than the snapshot `known`: a
+    /// read or write has failed since the snapshot, and the corresponding circuit has closed again.
     pub(super) async fn is_back_after(&self, known: Failures) {
         let is_back = |seen: &Circuits| {
             let Failures { reads, writes } = seen.failures();
@@ -190,10 +190,10 @@ mod tests {
         assert!(poll!(&mut waits).is_ready());
         assert!(
             poll!(Box::pin(presence.is_back_after(none))).is_ready(),
-            "a recovery before the call counts"
+            "a recovery before the call must end the wait"
         );
         let mut waits = Box::pin(presence.is_back_after(presence.failures()));
         presence.write_succeeded();
-        assert!(poll!(&mut waits).is_pending(), "there was no failure since the last one");
+        assert!(poll!(&mut waits).is_pending(), "nothing has failed since the snapshot");
     }
 }

@@ -24,7 +24,7 @@ use crate::{Error, Result};
 /// Delays between retries.
 pub(super) const BACKOFF: Backoff =
     Backoff::new(Duration::from_millis(50), Duration::from_secs(2)).with_jitter(0.5);
-/// Slowest transfer that a timeout allows for, in octets per second.
+/// Lowest transfer rate that request timeouts allow for, in octets per second.
 const MIN_OCTETS_PER_SECOND: u64 = 1 << 20;
 
 /// Client of the object store that retries failed requests.
@@ -204,9 +204,9 @@ impl ObjectClient {
         }
     }
 
-    /// Retries a request after faults, with jittered backoff, for as long as the retry timeout plus the time
-    /// allowed for transferring `octets`. While the object store is unavailable it makes only one attempt,
-    /// which shows whether the store has recovered.
+    /// Retries a request after faults, with jittered backoff. Gives up after the retry timeout plus the time
+    /// allowed for transferring `octets`. While the read circuit is open, makes only one attempt, which
+    /// probes whether the store has recovered.
     pub(super) async fn retried<T, F>(&self, octets: u64, request: impl Fn() -> F) -> object_store::Result<T>
     where
         F: Future<Output = object_store::Result<T>>,
@@ -267,7 +267,7 @@ impl ObjectClient {
         let Some(remote) = &self.bucket.remote else { return request.await };
         let time = remote.timeout + time_of(octets);
         let permitted = async {
-            let _permit = self.permits.acquire().await.expect("never closed");
+            let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
             request.await
         };
         tokio::time::timeout(time, permitted).await.map_err(|_| RequestTimeout(time))?

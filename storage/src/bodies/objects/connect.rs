@@ -232,7 +232,7 @@ fn azure(config: &BucketConfig) -> Result<MicrosoftAzureBuilder> {
             Ok(builder.with_sas_authorization(pairs))
         }
         (None, None) => {
-            Err(wrong("credentials", "there is neither AZURE_STORAGE_KEY nor AZURE_STORAGE_SAS_TOKEN"))
+            Err(wrong("credentials", "neither AZURE_STORAGE_KEY nor AZURE_STORAGE_SAS_TOKEN is set"))
         }
     }
 }

@@ -30,7 +30,7 @@ pub(crate) type CopyResult<T> = Result<T, (CopySide, Error)>;
 pub(crate) struct ObjectCopier {
     pub(crate) source: Arc<ObjectClient>,
     pub(crate) target: Arc<ObjectClient>,
-    /// Longest object that is copied with one request, in octets. Only longer ones need a multipart upload.
+    /// Largest object that is copied with one request, in octets. Larger objects use a multipart upload.
     pub(crate) whole_octets: u64,
     /// Limits the rate of reading and writing.
     pub(crate) rate: TransferRate,
@@ -51,7 +51,7 @@ impl ObjectCopier {
             false => self.copy_parts(name, octets, record_upload).await?,
         };
         if self.hash(CopySide::Target, name, octets).await? != hash {
-            let text = format!("{} has other content when read back", name.path());
+            let text = format!("the copy of {} differs from the source when read back", name.path());
             return Err((CopySide::Target, Error::Corrupt(text.into())));
         }
         Ok(hash)

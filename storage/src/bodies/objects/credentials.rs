@@ -57,14 +57,14 @@ fn parsed(text: &str) -> Secrets {
     secrets
 }
 
-/// Returns the key pair, with the session token if there is one. Errors name `source`.
+/// Returns the key pair, with the session token if there is one. Error messages start with `source`.
 pub(super) fn key_pair(secrets: &Secrets, source: &str) -> Result<AwsCredential> {
     let find = |name: &str| secrets.get(name).map(|secret| secret.expose().clone());
     let missing = |name: &str| Error::Invalid(format!("{source}: there is no {name}").into());
     // These two values are sent in HTTP headers.
     for name in ["aws_access_key_id", "aws_session_token"] {
         if find(name).is_some_and(|value| !value.bytes().all(|octet| matches!(octet, b' '..=b'~'))) {
-            let text = format!("{source}: {name} contains a character that keys cannot have");
+            let text = format!("{source}: {name} contains a character that is not printable ASCII");
             return Err(Error::Invalid(text.into()));
         }
     }
@@ -135,13 +135,13 @@ mod tests {
     fn credential_files_parse_in_both_formats() {
         let ini = "# of the bucket\n[other]\naws_access_key_id = no\n[default]\naws_access_key_id = id\n\
                    aws_secret_access_key=a=b/c+\"\n";
-        let pair = key_pair(&parsed(ini), "file").expect("whole");
+        let pair = key_pair(&parsed(ini), "file").expect("a complete key pair");
         assert_eq!((pair.key_id.as_str(), pair.secret_key.as_str(), pair.token), ("id", "a=b/c+", None));
         let variables = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=\"key\"\nAWS_SESSION_TOKEN=t\n";
-        let pair = key_pair(&parsed(variables), "file").expect("whole");
+        let pair = key_pair(&parsed(variables), "file").expect("a complete key pair");
         assert_eq!((pair.secret_key.as_str(), pair.token.as_deref()), ("key", Some("t")));
         let wrong = match key_pair(&parsed("aws_access_key_id = id"), "x") {
-            Ok(_) => panic!("half a pair is taken"),
+            Ok(_) => panic!("an incomplete key pair was accepted"),
             Err(error) => error.to_string(),
         };
         assert!(wrong.contains("x: there is no aws_secret_access_key"), "{wrong}");
@@ -158,13 +158,13 @@ mod tests {
             std::fs::write(file.path(), text).expect("written");
         };
         write("one");
-        let keys = ReloadingKeyFile::open(file.path()).expect("whole");
+        let keys = ReloadingKeyFile::open(file.path()).expect("a complete key pair");
         write("two");
-        assert_eq!(keys.get_credential().await.expect("there").secret_key, "one");
+        assert_eq!(keys.get_credential().await.expect("credentials").secret_key, "one");
         let later = Instant::now() + READ_EVERY;
         assert_eq!(keys.pair(later).await.secret_key, "two");
         std::fs::write(file.path(), "aws_access_key_id = id\n").expect("written");
-        assert_eq!(keys.pair(later + READ_EVERY).await.secret_key, "two", "the half is left alone");
+        assert_eq!(keys.pair(later + READ_EVERY).await.secret_key, "two", "an incomplete file is ignored");
         assert!(!format!("{keys:?}").contains("two"));
     }
 }

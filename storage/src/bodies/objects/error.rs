@@ -52,7 +52,7 @@ pub(super) fn rejected_setting(error: &E) -> Option<String> {
         "<Code>IllegalLocationConstraintException</Code>",
         "redirect without LOCATION",
     ];
-    /// Error codes for an invalid bucket name: first that of S3 and Google Cloud Storage, then that of Azure.
+    /// Error codes for an invalid bucket name. S3 and Google Cloud Storage use the first, Azure the second.
     const BUCKET: [&str; 2] = ["<Code>InvalidBucketName</Code>", "<Code>InvalidResourceName</Code>"];
     let E::Generic { source, .. } = error else { return None };
     let text = source.to_string();

@@ -42,7 +42,7 @@ pub(crate) struct ExpectedOwner {
     /// Whether the marker has been written to a bucket. If so, a bucket without the marker is the wrong
     /// bucket.
     pub(crate) is_placed: bool,
-    /// Whether the metadata names any segments.
+    /// Whether the metadata contains any segment records.
     pub(crate) is_used: bool,
 }
 

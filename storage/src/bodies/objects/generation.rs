@@ -27,7 +27,7 @@ impl Bucket {
         let number =
             std::str::from_utf8(&text).ok().and_then(|text| text.strip_prefix(START)?.trim().parse().ok());
         let unknown =
-            || Error::Invalid(format!("{} holds an object {name:?} of another release", self.name()).into());
+            || Error::Invalid(format!("{} holds an object {name:?} of unknown format", self.name()).into());
         number.map(Some).ok_or_else(unknown)
     }
 

@@ -35,7 +35,7 @@ impl ObjectClient {
 
 /// The objects that were returned already.
 enum Listed {
-    /// All objects up to this name. This suffices for services, which list objects in name order.
+    /// All objects up to this name. This suffices for a remote service, which lists objects in name order.
     UpTo(Option<Path>),
     /// The name of each returned object. A folder needs this, because it lists its files in any order.
     Names(HashSet<Path>),

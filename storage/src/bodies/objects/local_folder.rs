@@ -80,7 +80,7 @@ fn remove_old(file: &DirEntry) -> std::io::Result<()> {
 async fn deleted(root: PathBuf, outcome: Result<Path>) -> Result<Path> {
     let file = match &outcome {
         Ok(path) => path.parts().fold(root, |file, part| file.join(part.as_ref())),
-        // In this error, `path` is that of the file, not of the object.
+        // In this error, `path` is the file system path, not the object's path.
         Err(Error::NotFound { path, .. }) => path.into(),
         Err(_) => return outcome,
     };

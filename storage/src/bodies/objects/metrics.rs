@@ -92,7 +92,7 @@ pub struct RequestTotals {
     pub received_octets: u64,
 }
 
-/// Counts the requests of each kind.
+/// Request counters, one set per [`RequestKind`].
 #[derive(Debug, Default)]
 pub struct RequestMetrics {
     kinds: [Counters; RequestKind::ALL.len()],
@@ -107,7 +107,7 @@ struct Counters {
 }
 
 impl RequestMetrics {
-    /// Returns the totals of this kind.
+    /// Returns the totals for requests of `kind`.
     pub fn traffic(&self, kind: RequestKind) -> RequestTotals {
         let counters = &self.kinds[kind as usize];
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);

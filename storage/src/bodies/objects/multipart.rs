@@ -85,7 +85,7 @@ impl Drop for UnclaimedUpload {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
             if let Err(error) = store.abort_multipart(&path, &id).await {
-                tracing::debug!(%error, object = %path, "aborting an upload that was created too late failed");
+                tracing::debug!(%error, object = %path, "cannot abort an upload whose creation timed out");
             }
         });
     }
@@ -98,7 +98,7 @@ async fn create(store: Arc<dyn MultipartStore>, path: Path) -> object_store::Res
         Ok::<_, object_store::Error>(UnclaimedUpload { store, path, id: Some(id) })
     });
     let mut created = creating.await.map_err(|source| object_store::Error::JoinError { source })??;
-    Ok(created.id.take().expect("nobody else takes it"))
+    Ok(created.id.take().expect("the upload id is taken only here"))
 }
 
 fn is_unknown_upload(error: &object_store::Error) -> bool {

@@ -101,7 +101,7 @@ mod tests {
             ObjectName::DomainKey(DomainId(77)),
         ] {
             assert_eq!(ObjectName::from_path(&name.path()), Some(name));
-            assert_eq!(ObjectName::of_key(&name.key()).expect("own key"), name);
+            assert_eq!(ObjectName::of_key(&name.key()).expect("decodes"), name);
         }
         for foreign in ["bodies/x", "bodies/1", "segments/0/1", "elsewhere/00000000000000000000000000000000"]
         {

@@ -21,8 +21,8 @@ use crate::{Error, Result};
 const NAME: &str = "cluster";
 /// Start of the marker's content. The cluster's id follows.
 const START: &str = "sterna cluster ";
-/// How long one check of the marker is reused when objects to be deleted are missing. Such deletions come in
-/// large numbers.
+/// How long a successful check of the marker is cached. Deleting a missing object triggers this check, and
+/// such deletions come in large numbers.
 const SEEN_FOR: Duration = Duration::from_secs(1);
 
 impl ObjectClient {
@@ -88,8 +88,8 @@ impl ObjectClient {
         Err(Error::Unavailable(format!("{} lacks the ownership marker", self.bucket.name()).into()))
     }
 
-    /// Checks the marker, and writes it to a bucket that has none. `Invalid` names a problem that only an
-    /// operator can fix.
+    /// Checks the marker, and writes it to a bucket that has none. Fails with `Invalid` for a problem that
+    /// only an operator can fix.
     pub(super) async fn verify_owner(&self) -> Result<()> {
         let Some(claim) = self.guard.claim else { return Ok(()) };
         let looked = self.look_for(claim).await;
@@ -115,10 +115,10 @@ impl ObjectClient {
             );
             return Err(Error::Invalid(text.into()));
         }
-        // Folders written by early versions have no marker, so a missing marker alone is no error. But if the
-        // folder also lacks the expected segments, it may be the mount point of a disk that is not mounted.
+        // Folders written by early versions have no marker, so a missing marker alone is not an error. But if
+        // the folder also lacks the expected segments, it may be the mount point of an unmounted disk.
         if is_used && self.bucket.shared_folder.is_some() && self.holds_no_segment().await {
-            let text = format!("{} contains no segments, but should: is it mounted?", self.bucket.name());
+            let text = format!("{} lacks the expected segments: is it mounted?", self.bucket.name());
             return Err(Error::Unavailable(text.into()));
         }
         let (path, mark) = (self.at(&Path::from(NAME)), Bytes::from(format!("{START}{cluster}\n")));

@@ -13,8 +13,8 @@ use crate::{Error, Result};
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Bucket {
-    /// Returns the id in the ownership marker; `None` if the bucket has no marker. `Invalid` if the object
-    /// with the marker's name is not a marker, or if only an operator can make the bucket readable.
+    /// Returns the id in the ownership marker; `None` if the bucket has no marker. `Invalid` if the marker
+    /// object has unexpected content, or if the bucket is unreadable for a reason that an operator must fix.
     pub async fn owner(&self) -> Result<Option<[u8; 16]>> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let Some(mark) = client.mark().await? else { return Ok(None) };

@@ -19,7 +19,7 @@ pub(super) fn first_error(config: &BucketConfig) -> Option<(&'static str, String
     if let Some(region) = &config.region
         && !region.bytes().all(|octet| octet.is_ascii_graphic() && octet != b'/')
     {
-        return Some(("bodies.region", "contains a character that regions cannot have".into()));
+        return Some(("bodies.region", "contains a character that is not allowed in a region".into()));
     }
     if let Some(proxy) = &config.proxy {
         let proxy = if proxy.contains("://") { proxy.clone() } else { format!("http://{proxy}") };

@@ -1,4 +1,4 @@
-//! Limits how fast background work transfers octets, so that the mail service keeps its share of disk and network.
+//! Rate limit for background transfers, which leaves disk and network bandwidth for the mail service.
 
 use std::sync::Arc;
 use std::time::Duration;

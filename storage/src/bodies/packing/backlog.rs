@@ -17,7 +17,7 @@ use crate::{Error, Result};
 pub struct PackBacklog {
     /// Number of bodies.
     pub bodies: u64,
-    /// Their sealed octets.
+    /// Total sealed length of these bodies, in octets.
     pub octets: u64,
 }
 

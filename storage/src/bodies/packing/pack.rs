@@ -34,7 +34,7 @@ const FAILED_LONG_BODIES: usize = 3;
 pub struct PackTotals {
     /// Bodies that were moved into a segment.
     pub bodies: u64,
-    /// Their sealed octets.
+    /// Total sealed length of these bodies, in octets.
     pub octets: u64,
     /// Segments written.
     pub segments: u64,

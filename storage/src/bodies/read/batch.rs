@@ -22,7 +22,7 @@ use crate::{Error, Result};
 
 /// A body with its record.
 struct Opened {
-    // Its index in the results.
+    // Index of the body in the results.
     at: usize,
     id: BodyId,
     stored: BodyDecoder,
@@ -33,7 +33,7 @@ struct Opened {
 enum OpenState {
     /// The body is in memory.
     Loaded(Bytes),
-    /// The body still has to be read from the location that its record names.
+    /// The body still has to be read from the location given in its record.
     Stored(Box<BodyDecoder>),
     /// The body was not found, or is not readable.
     Failed(Error),
@@ -80,7 +80,7 @@ impl BodyStore {
         })
     }
 
-    /// Opens the first bodies, as many as may be in memory at once, but at least one.
+    /// Opens as many leading `ids` as fit into `ahead_octets`, but at least one.
     async fn open_together(
         &self,
         ids: &[BodyId],

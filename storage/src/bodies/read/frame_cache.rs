@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use crate::metrics::CacheRequests;
 use crate::types::BodyId;
 
-/// Estimated overhead of an entry.
+/// Estimated memory overhead of an entry, in octets.
 const ENTRY_OCTETS: usize = 150;
 
 /// Size of the bitmap that records which bodies were read in a scan.

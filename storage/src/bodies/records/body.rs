@@ -19,7 +19,7 @@ const SEGMENT_VERSION: u8 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SegmentId(pub(crate) [u8; 16]);
 
-/// Something that holds a reference to a body. A body is kept as long as it has an owner.
+/// The holder of a reference to a body. A body is kept as long as it has an owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Owner {
     /// A message in a mailbox.
@@ -121,8 +121,8 @@ impl Header {
         }
     }
 
-    /// Decodes a header and advances `from` past it. A damaged frame count cannot make it allocate for more
-    /// frames than the input contains.
+    /// Decodes a header and advances `from` past it. Never allocates for more frames than the input contains,
+    /// even if the stored size is damaged.
     pub(crate) fn decode(from: &mut &[u8]) -> Result<Self> {
         let domain = DomainId(from.try_get_u64().map_err(short)?);
         let key = WrappedKey(take(from)?);
@@ -329,13 +329,13 @@ pub(crate) mod tests {
                 _ => BodyLocation::Object,
             };
             let record = BodyRecord { header, place };
-            prop_assert_eq!(BodyRecord::decode(&record.encode()).expect("own form"), record);
+            prop_assert_eq!(BodyRecord::decode(&record.encode()).expect("decodes"), record);
         }
 
         #[test]
         fn body_owners_round_trip(owner in owner()) {
             let encoded = owner.encode();
-            prop_assert_eq!(Owner::decode(&mut &encoded[..]).expect("own form"), owner);
+            prop_assert_eq!(Owner::decode(&mut &encoded[..]).expect("decodes"), owner);
         }
 
         #[test]

@@ -1,4 +1,4 @@
-//! Stored state of objects that no committed record names (`U`).
+//! Stored state of pending objects (`U` keys): objects that no committed record refers to.
 
 use bytes::Bytes;
 
@@ -10,7 +10,7 @@ use crate::types::Timestamp;
 
 const UPLOAD_VERSION: u8 = 2;
 
-/// State of an object that no committed record names. Times are those of the store clock.
+/// State of an object that no committed record refers to. Times are on the store clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PendingObject {
     /// The upload started at this time. It is still in progress, unless its writer has crashed.
@@ -72,7 +72,7 @@ mod tests {
         for upload in
             [PendingObject::Uploading(at), PendingObject::Unreferenced(at), PendingObject::Abandoned(at)]
         {
-            assert_eq!(PendingObject::decode(&upload.encode()).expect("own form"), upload);
+            assert_eq!(PendingObject::decode(&upload.encode()).expect("decodes"), upload);
         }
     }
 }

@@ -2,8 +2,8 @@
 //! of fixed length that locates and verifies the footer. A body with an object of its own uses the same
 //! format.
 //!
-//! Objects are immutable. Their bodies can be recovered without the metadata, given the cluster key. The
-//! wrapped domain keys that this needs are in the bucket too.
+//! Objects are immutable. Their bodies can be recovered without the metadata, given the cluster key, because
+//! the bucket also holds the wrapped domain keys.
 
 use bytes::{Buf, Bytes};
 
@@ -193,7 +193,7 @@ mod tests {
             let sealed = Bytes::from(vec![id[0]; header.sealed_octets() as usize]);
             let half = sealed.len() / 2;
             let parts = [sealed.slice(..half), sealed.slice(half..)];
-            builder.push(BodyId(*id), header.clone(), owners.clone(), &parts).expect("whole");
+            builder.push(BodyId(*id), header.clone(), owners.clone(), &parts).expect("the body is complete");
         }
         builder.finish()
     }
@@ -211,7 +211,7 @@ mod tests {
         #[test]
         fn segment_footer_round_trips(bodies in bodies()) {
             let (object, entries) = build(&bodies);
-            prop_assert_eq!(read_footer(&object).expect("own form"), entries.clone());
+            prop_assert_eq!(read_footer(&object).expect("decodes"), entries.clone());
             for (entry, (id, _, owners)) in entries.iter().zip(&bodies) {
                 let end = entry.offset + entry.header.sealed_octets();
                 prop_assert!(object[entry.offset as usize..end as usize].iter().all(|octet| *octet == id[0]));

@@ -40,7 +40,7 @@ async fn body_deleted_during_packing_stays_deleted() {
         BodyStore::open(house.db.clone(), house.objects.clone(), Secret::new([42; 32]), one).await;
     assert_eq!(collector.expect("opens").run_gc().await.expect("collects").bodies, 1);
     let packed =
-        house.bodies.switch_locations(segment, octets, &entries, &gathering.sources).await.expect("points");
+        house.bodies.switch_locations(segment, octets, &entries, &gathering.sources).await.expect("switches");
     assert_eq!(packed.bodies, 1);
     assert_eq!(read(&house.reopened().await, kept).await.expect("reads"), b"kept");
     assert!(matches!(read(&house.reopened().await, gone).await, Err(Error::NotFound(_))));
@@ -57,7 +57,7 @@ async fn abandoned_segment_is_deleted() {
     let gathering = gather(&house.bodies).await;
     let (segment, octets, entries) = house.bodies.put_segment(gathering.builder).await.expect("written");
     assert_eq!(house.files().len(), 1);
-    assert_eq!(house.verify().await, [], "a segment with a recorded intent is no problem");
+    assert_eq!(house.verify().await, [], "a segment with a recorded intent is not reported");
     house.bodies.run_gc().await.expect("abandons the segment");
     house.bodies.run_gc().await.expect("deletes it");
     assert_eq!(house.files().len(), 0);
@@ -73,7 +73,7 @@ async fn uncommitted_long_body_is_deleted() {
     let life = Duration::from_secs(4 * 60 * 60);
     let house = Fixture::with(BodyStoreConfig { upload_timeout: life, ..config() }).await;
     let kept = house.put(&noise(1, 500_000), owner(1)).await;
-    let refused = house.bodies.write(super::DOMAIN, &noise(2, 500_000)).await.expect("taken in");
+    let refused = house.bodies.write(super::DOMAIN, &noise(2, 500_000)).await.expect("written");
     let again = refused.clone();
     drop(refused);
     house.settle().await;
@@ -143,7 +143,7 @@ async fn body_is_shared_or_deleted_never_both() {
     let id = house.put(b"octets", owner(1)).await;
     house.drop_reference(id, owner(1)).await;
     let mut late = house.db.begin();
-    house.bodies.add_checked_reference(&mut late, id, owner(2)).await.expect("is there still");
+    house.bodies.add_checked_reference(&mut late, id, owner(2)).await.expect("the body still exists");
     house.bodies.run_gc().await.expect("collects");
     assert!(matches!(late.commit().await, Err(Error::Conflict)));
     let later = house.db.run(async |tx| house.bodies.add_checked_reference(tx, id, owner(2)).await).await;

@@ -127,7 +127,7 @@ impl Fixture {
 
     /// Writes and commits a body.
     pub(super) async fn put(&self, octets: &[u8], owner: Owner) -> BodyId {
-        let staged = self.bodies.write(DOMAIN, octets).await.expect("taken in");
+        let staged = self.bodies.write(DOMAIN, octets).await.expect("written");
         self.commit(&staged, owner).await.expect("committed");
         staged.id
     }

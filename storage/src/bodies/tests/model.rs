@@ -70,7 +70,7 @@ impl Model {
 
     fn picked(&self, index: prop::sample::Index) -> Option<(BodyId, u32)> {
         let count = self.references.len();
-        (count > 0).then(|| *self.references.iter().nth(index.index(count)).expect("one of them"))
+        (count > 0).then(|| *self.references.iter().nth(index.index(count)).expect("index is in range"))
     }
 
     async fn check(&self, house: &Fixture) {

@@ -61,7 +61,7 @@ async fn packer_counts_bodies_staged_by_other_nodes() {
     let other = house.reopened().await;
     for uid in 1..=2 {
         assert!(!house.bodies.is_enough_staged().await.expect("reads"), "{uid}");
-        let staged = other.write(DOMAIN, &noise(uid, 30_000)).await.expect("taken in");
+        let staged = other.write(DOMAIN, &noise(uid, 30_000)).await.expect("written");
         house.commit(&staged, owner(uid as u32)).await.expect("committed");
     }
     assert!(house.bodies.is_enough_staged().await.expect("reads"));
@@ -144,7 +144,7 @@ async fn corrupt_segment_record_does_not_block_rewriting() {
     }
     let damage = house.db.run(async |tx| {
         let BodyLocation::Segment(segment, _) = house.bodies.record(tx, living[0]).await?.place else {
-            panic!("packed")
+            panic!("the body is not in a segment")
         };
         tx.set(keys::segment(segment), Bytes::from_static(b"?"));
         Ok(())

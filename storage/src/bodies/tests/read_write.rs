@@ -30,9 +30,9 @@ async fn long_body_streams_without_buffering() {
     let chunk = noise(5, 100_000);
     let mut writer = house.bodies.writer(DOMAIN);
     for _ in 0..120 {
-        writer.write(&chunk).await.expect("taken in");
+        writer.write(&chunk).await.expect("written");
     }
-    let staged = writer.finish().await.expect("whole");
+    let staged = writer.finish().await.expect("finishes");
     assert_eq!(staged.size, 12_000_000);
     assert!(staged.staged_octets() < 2000, "a long body adds only its record to the transaction");
     house.commit(&staged, owner(1)).await.expect("committed");
@@ -118,7 +118,7 @@ async fn batch_read_respects_memory_limit() {
     // A scan caches a body only on the second read, so the cache shows how far the second scan has read.
     bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
     let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
-    let first = readers.try_next().await.expect("opens").expect("is there");
+    let first = readers.try_next().await.expect("opens").expect("exists");
     assert!(first.in_memory().is_none());
     assert!(bodies.inner.cache.whole(ids[10]).is_some(), "10,000 octets are read ahead");
     assert!(bodies.inner.cache.whole(ids[11]).is_none(), "not more than 10,000 octets are read ahead");
@@ -139,7 +139,7 @@ async fn wrong_cluster_key_is_rejected_on_open() {
 async fn bodies_of_erased_domain_are_unreadable() {
     let house = Fixture::new().await;
     let id = house.put(b"octets", owner(1)).await;
-    let staged = house.bodies.write(DomainId(2), b"others").await.expect("taken in");
+    let staged = house.bodies.write(DomainId(2), b"others").await.expect("written");
     house.commit(&staged, owner(2)).await.expect("committed");
     house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
     assert!(matches!(house.bodies.open_body(id).await.err(), Some(Error::NotFound(_))));
@@ -151,7 +151,7 @@ async fn bodies_of_erased_domain_are_unreadable() {
 #[tokio::test]
 async fn staged_body_can_be_committed_repeatedly() {
     let house = Fixture::new().await;
-    let staged = house.bodies.write(DOMAIN, &noise(1, 400_000)).await.expect("taken in");
+    let staged = house.bodies.write(DOMAIN, &noise(1, 400_000)).await.expect("written");
     house.commit(&staged, owner(1)).await.expect("committed");
     house.commit(&staged, owner(1)).await.expect("commits for the same owner again");
     house.commit(&staged, owner(2)).await.expect("commits for another owner");

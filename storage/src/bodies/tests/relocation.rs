@@ -66,7 +66,7 @@ async fn same(house: &Fixture, target: &Target) {
     let there = relocation.stock(Side::Source).await.expect("lists");
     assert_eq!(relocation.stock(Side::Target).await.expect("lists"), there);
     for number in 1..=there.objects as u8 {
-        let moved = std::fs::read(target.file(&segment(number))).expect("there");
+        let moved = std::fs::read(target.file(&segment(number))).expect("the object was copied");
         assert!(moved.iter().all(|octet| *octet == number), "{number}");
     }
 }
@@ -88,7 +88,7 @@ async fn relocation_copies_each_object_once() {
     // A server has written another object since the previous run.
     house.objects.put(&segment(21), vec![21; 10].into()).await.expect("written");
     let last = target.run(&house, true).await;
-    last.prepare(false).await.expect("its own");
+    last.prepare(false).await.expect("accepted");
     assert_eq!(last.run(NOBODY).await.expect("copies").copied, ObjectTotals { objects: 1, octets: 10 });
     house.objects.delete(&segment(21)).await.expect("deleted");
     assert_eq!(last.run(NOBODY).await.expect("copies").copied, ObjectTotals::default());
@@ -103,7 +103,7 @@ async fn interrupted_relocation_resumes() {
     let (house, target) = (house(40).await, Target::new());
     for kill_after in [0, 3, 9, 17] {
         let relocation = target.run(&house, true).await;
-        relocation.prepare(kill_after == 0).await.expect("its own");
+        relocation.prepare(kill_after == 0).await.expect("accepted");
         let (count, kill) = (AtomicU64::new(0), tokio::sync::Notify::new());
         let watcher = |_: &ObjectProgress| {
             if count.fetch_add(1, Ordering::Relaxed) == kill_after {
@@ -117,7 +117,7 @@ async fn interrupted_relocation_resumes() {
         }
     }
     let relocation = target.run(&house, true).await;
-    relocation.prepare(false).await.expect("its own");
+    relocation.prepare(false).await.expect("accepted");
     let done = relocation.run(NOBODY).await.expect("copies");
     assert!(done.seen.objects == 40 && done.copied.objects < 30, "{done:?}");
     same(&house, &target).await;

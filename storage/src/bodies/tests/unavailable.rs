@@ -46,7 +46,7 @@ async fn long_bodies_are_staged_when_upload_fails() {
     assert_eq!(waits().await, 0);
 
     let mut writer = house.bodies.writer(DOMAIN);
-    writer.write(&long).await.expect("taken in");
+    writer.write(&long).await.expect("written");
     let crowded = house.put(&long, owner(2)).await;
     assert_eq!(waits().await, 1, "another upload uses all the memory for uploads");
     drop(writer);
@@ -112,7 +112,7 @@ async fn undeletable_object_does_not_block_others() {
     for (id, uid) in &ids {
         house.drop_reference(*id, owner(*uid)).await;
     }
-    let (first, _) = ids.iter().min().expect("four");
+    let (first, _) = ids.iter().min().expect("not empty");
     *switch.kept.lock() = Some(ObjectName::Body(*first).path());
     house.bodies.run_gc().await.expect("collects");
     assert_eq!(house.files().len(), 1);
@@ -129,7 +129,7 @@ async fn uncommitted_pieces_are_deleted_without_bucket() {
     *switch.kept.lock() = Some("bodies".into());
     for seed in 0..BODIES {
         // Simulates a killed process, so that garbage collection has to abandon the upload.
-        std::mem::forget(house.bodies.write(DOMAIN, &noise(seed, 300_000)).await.expect("taken in"));
+        std::mem::forget(house.bodies.write(DOMAIN, &noise(seed, 300_000)).await.expect("written"));
     }
     for _ in 0..2 {
         house.bodies.run_gc().await.expect("collects");
@@ -149,9 +149,9 @@ async fn interrupted_upload_leaves_no_objects() {
     switch.parts.store(false, Ordering::SeqCst);
     let reopened = house.reopened().await;
     let mut dropped = reopened.writer(DOMAIN);
-    dropped.write(&noise(2, 4_000_000)).await.expect("taken in");
+    dropped.write(&noise(2, 4_000_000)).await.expect("written");
     drop(dropped);
-    let uncommitted = reopened.write(DOMAIN, &noise(3, 4_000_000)).await.expect("taken in");
+    let uncommitted = reopened.write(DOMAIN, &noise(3, 4_000_000)).await.expect("written");
     for _ in 0..3 {
         house.bodies.run_gc().await.expect("collects");
     }

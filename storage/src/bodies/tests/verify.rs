@@ -47,7 +47,7 @@ async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
     let house = Fixture::new().await;
     let id = house.put(b"octets", owner(1)).await;
     let damage = house.db.run(async |tx| {
-        let mut value = tx.get(&keys::body(id)).await?.expect("is there").to_vec();
+        let mut value = tx.get(&keys::body(id)).await?.expect("exists").to_vec();
         *value.last_mut().expect("not empty") ^= 1;
         tx.set(keys::body(id), value);
         tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
@@ -71,7 +71,7 @@ async fn verification_continues_after_damaged_segment_record() {
     house.bodies.pack_once().await.expect("packs");
     let damage = house.db.run(async |tx| {
         let segments = KeyRange::prefix(&[subspace::SEGMENT]);
-        let (record, _) = tx.range(segments, RangeOptions::default()).next().await?.expect("is there");
+        let (record, _) = tx.range(segments, RangeOptions::default()).next().await?.expect("exists");
         tx.set(record, vec![0xff]);
         tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
         Ok(())
@@ -87,6 +87,6 @@ async fn bodies_of_erased_domain_pass_verification() {
     let house = Fixture::new().await;
     house.put(b"octets", owner(1)).await;
     house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
-    house.bodies.pack_once().await.expect("packs what it cannot read");
+    house.bodies.pack_once().await.expect("bodies of an erased domain are still packed");
     assert_eq!(house.verify().await, []);
 }

@@ -8,7 +8,7 @@ use crate::bodies::store::BodyStore;
 use crate::kv::Transaction;
 use crate::limits::ABANDONED_OBJECT_CLEANUP;
 
-/// Record of an upload in progress. If this value is dropped before the commit that names the object, the
+/// Record of an upload in progress. If this value is dropped before the object's record is committed, the
 /// upload is recorded as abandoned; after that commit, dropping it has no effect.
 pub(in crate::bodies) struct UploadIntent {
     bodies: BodyStore,
@@ -54,7 +54,7 @@ impl BodyStore {
 
     pub(in crate::bodies) async fn abandon_or_leave(&self, name: ObjectName) {
         if let Err(error) = self.abandon(name).await {
-            tracing::debug!(%error, "abandoning an upload failed, garbage collection does it later");
+            tracing::debug!(%error, "abandoning an upload failed, garbage collection retries it");
         }
     }
 }

@@ -39,7 +39,7 @@ impl std::fmt::Debug for StagedBody {
 }
 
 impl StagedBody {
-    /// Adds the body's record, its staged octets and a reference to the caller's transaction. May be called
+    /// Writes the body's record, its staged octets and a reference for `owner` in `tx`. May be called
     /// again for another owner, or when the transaction is retried. `Invalid` if the upload was abandoned
     /// because it took longer than [`crate::bodies::BodyStoreConfig::upload_timeout`]: the body must be written
     /// again.

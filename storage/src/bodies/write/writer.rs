@@ -163,7 +163,7 @@ impl BodyWriter {
             let (key, wrapped) = domain.new_body_key(self.id);
             self.sealing = Some((Sealer::new(key), wrapped));
         }
-        let (sealer, _) = self.sealing.as_mut().expect("made above");
+        let (sealer, _) = self.sealing.as_mut().expect("initialized above");
         self.frames.push(sealer.seal(plain, last, &mut self.sealed));
         if !last {
             // Yields to other tasks of this thread, because sealing a large body might otherwise never

@@ -57,7 +57,7 @@ async fn further_web_session_ends_oldest() {
     let directory = two_domains().await;
     let ann = account(&directory, "ann@a.example").await.id;
     let stored = async |number: u8| directory.web_session(ann, [number; 16]).await.expect("reads");
-    let most = u8::try_from(limits::WEB_SESSIONS).expect("few");
+    let most = u8::try_from(limits::WEB_SESSIONS).expect("fits in u8");
     for number in 0..=most {
         directory.put_web_session(ann, &session(number, i64::from(number))).await.expect("stored");
     }

@@ -18,7 +18,7 @@ async fn change_invalidates_cache_of_other_node() {
     let (here, database) = empty().await;
     let there = Directory::open(database).await.expect("opens");
     let version = there.version();
-    here.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     later(&there, version).await;
     assert_eq!(recipients(&there, "ann@a.example").await, "unknown", "the result is now cached");
     let version = there.version();
@@ -34,7 +34,7 @@ async fn change_invalidates_cache_of_other_node() {
 #[tokio::test]
 async fn account_subscriber_receives_only_its_changes() {
     let (here, database) = empty().await;
-    here.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let ann = account(&here, "ann@a.example").await;
     let bob = account(&here, "bob@a.example").await;
     let there = Directory::open(database).await.expect("opens");
@@ -46,7 +46,7 @@ async fn account_subscriber_receives_only_its_changes() {
     here.update_account(ann.id, disable).await.expect("updated");
     let told = tokio::time::timeout(Duration::from_secs(10), of_ann.changed()).await;
     told.expect("notified in time").expect("open");
-    let seen = there.account(ann.id).await.expect("reads").expect("there");
+    let seen = there.account(ann.id).await.expect("reads").expect("exists");
     assert!(!seen.enabled, "a read after the notification returns the change");
     assert!(!of_bob.has_changed().expect("open"));
 }
@@ -54,7 +54,7 @@ async fn account_subscriber_receives_only_its_changes() {
 #[tokio::test]
 async fn disabled_domain_notifies_account_subscribers() {
     let (here, database) = empty().await;
-    here.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let ann = account(&here, "ann@a.example").await;
     let there = Directory::open(database).await.expect("opens");
     assert!(there.account_of_enabled_domain(ann.id).await.expect("reads").found.is_some());
@@ -91,7 +91,7 @@ async fn concurrent_readers_never_return_stale_account() {
             tokio::spawn(async move {
                 let mut quota = Some(0);
                 while quota != Some(100) {
-                    let seen = directory.account(id).await.expect("reads").expect("there").quota_octets;
+                    let seen = directory.account(id).await.expect("reads").expect("exists").quota_octets;
                     assert!(
                         seen >= quota || quota == Some(0),
                         "an older value after a newer one: {seen:?} after {quota:?}"
@@ -119,7 +119,7 @@ async fn concurrent_readers_never_return_stale_account() {
 async fn node_behind_trimmed_log_clears_cache() {
     let (here, database) = empty().await;
     let there = Directory::open(database.clone()).await.expect("opens");
-    here.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     account(&here, "ann@a.example").await;
     later(&there, 0).await;
     assert_eq!(change_log::trim(&database, Duration::from_secs(3600)).await.expect("trims"), 0);
@@ -141,7 +141,7 @@ async fn trimmed_log_position_never_decreases() {
         Ok(())
     });
     trimmed_further.await.expect("written");
-    here.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     assert_eq!(change_log::trim(&database, Duration::ZERO).await.expect("trims"), 1);
     let mark = database.run(async |tx| tx.get(&keys::trimmed_through()).await).await.expect("reads");
     assert_eq!(mark.as_deref(), Some(&further[..]));

@@ -34,7 +34,7 @@ async fn is_stored_in_plaintext(database: &Database, directory: &Directory) -> b
 async fn stored_dkim_keys_need_cluster_key() {
     let database = Database::new(MemoryEngine::new());
     let directory = open(&database, 1).await;
-    directory.create_domain(with_key("a.example")).await.expect("made");
+    directory.create_domain(with_key("a.example")).await.expect("created");
     assert!(!is_stored_in_plaintext(&database, &directory).await);
     let reopened = open(&database, 1).await;
     let domain = reopened.domain(&name("a.example")).await.expect("reads").expect("exists");
@@ -48,8 +48,8 @@ async fn plaintext_dkim_keys_are_encrypted_once_all_nodes_read_them() {
     let (engine, formats) = (MemoryEngine::new(), CommonFormat::of_cluster());
     let database = Database::shared(engine, formats.clone());
     let directory = open(&database, 1).await;
-    directory.create_domain(with_key("a.example")).await.expect("made");
-    directory.encrypt_dkim_keys().await.expect("looked at");
+    directory.create_domain(with_key("a.example")).await.expect("created");
+    directory.encrypt_dkim_keys().await.expect("succeeds");
     assert!(is_stored_in_plaintext(&database, &directory).await, "another node may have an earlier release");
     formats.set_listed([crate::kv::DataFormat::CURRENT]);
     formats.set_running([crate::kv::DataFormat::CURRENT]);

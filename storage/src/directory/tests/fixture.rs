@@ -27,13 +27,13 @@ pub(super) async fn empty() -> (Directory, Database) {
 pub(super) async fn two_domains() -> Directory {
     let (directory, _) = empty().await;
     for domain in ["a.example", "b.example"] {
-        directory.create_domain(NewDomain::named(name(domain))).await.expect("made");
+        directory.create_domain(NewDomain::named(name(domain))).await.expect("created");
     }
     directory
 }
 
 pub(super) async fn account(directory: &Directory, at: &str) -> Arc<Account> {
-    directory.create_account(NewAccount::at(address(at)), async |_, _| Ok(())).await.expect("made")
+    directory.create_account(NewAccount::at(address(at)), async |_, _| Ok(())).await.expect("created")
 }
 
 pub(super) async fn forwarding(
@@ -52,7 +52,7 @@ pub(super) async fn forwarding(
 
 pub(super) async fn alias(directory: &Directory, at: &str, targets: &[&str]) {
     let alias = Alias { address: address(at), targets: addresses(targets) };
-    directory.create_alias(&alias).await.expect("made");
+    directory.create_alias(&alias).await.expect("created");
 }
 
 /// Returns the recipients as text, sorted by address, with `>` before each external address. If the address

@@ -11,7 +11,7 @@ const DAY: Duration = Duration::from_secs(25 * 60 * 60);
 
 async fn group(directory: &Directory, at: &str, is_list: bool) {
     let new = NewGroup { address: address(at), is_list, owners: addresses(&["ann@a.example"]) };
-    directory.create_group(new).await.expect("made");
+    directory.create_group(new).await.expect("created");
 }
 
 #[tokio::test]
@@ -41,7 +41,7 @@ async fn members_are_counted_and_found_by_token() {
     let dev = address("dev@a.example");
     let members = addresses(&["Bob@x.example", "ann@a.example", "bob@x.example"]);
     assert_eq!(directory.add_group_members(&dev, &members).await.expect("added"), 2);
-    assert_eq!(directory.add_group_members(&dev, &members).await.expect("known"), 0);
+    assert_eq!(directory.add_group_members(&dev, &members).await.expect("repeated"), 0);
     let stored = directory.group(&dev).await.expect("reads").expect("exists");
     assert_eq!((stored.members, stored.senders), (2, GroupSenders::Members));
     let page = directory.group_members(&stored, None, 1).await.expect("reads");
@@ -67,7 +67,7 @@ async fn members_are_counted_and_found_by_token() {
 #[tokio::test]
 async fn member_is_suspended_after_bounces_on_five_days() {
     let (directory, database) = empty().await;
-    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     group(&directory, "dev@a.example", true).await;
     let (dev, bob) = (address("dev@a.example"), address("bob@x.example"));
     directory.add_group_members(&dev, std::slice::from_ref(&bob)).await.expect("added");
@@ -78,8 +78,8 @@ async fn member_is_suspended_after_bounces_on_five_days() {
     database.advance_clock(LIST_BOUNCE_MEMORY + DAY).await.expect("set");
     for day in 1..=LIST_BOUNCE_DAYS {
         assert_eq!(bounce().await, day == LIST_BOUNCE_DAYS, "day {day}");
-        assert!(!bounce().await, "a second one on the same day");
-        assert_eq!(member().await.bounces, day, "the old one is forgotten");
+        assert!(!bounce().await, "a second bounce on the same day does not count");
+        assert_eq!(member().await.bounces, day, "the expired bounce does not count");
         database.advance_clock(DAY).await.expect("set");
     }
     assert!(member().await.is_suspended);

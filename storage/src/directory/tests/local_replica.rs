@@ -1,5 +1,5 @@
-//! A node without access to the directory database: which answers the local replica may give, and for how
-//! long.
+//! Tests of a node that is cut off from the directory database: which answers the local replica may give, and
+//! for how long.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -28,7 +28,7 @@ impl ReplicaFixture {
     async fn new() -> Self {
         let engine = MemoryEngine::new();
         let there = Directory::open(Database::new(engine.clone())).await.expect("opens");
-        there.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+        there.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
         account(&there, "ann@a.example").await;
         let is_silent = Arc::<AtomicBool>::default();
         let silent = is_silent.clone();
@@ -60,7 +60,7 @@ impl ReplicaFixture {
         }
     }
 
-    /// Makes the node behave as if the database had been unavailable for the duration `by`.
+    /// Simulates a database outage that has lasted for the duration `by`.
     fn age(&self, by: Duration) {
         let cache = &self.here.shared.cache;
         cache.mark_synced(Instant::now() - by);
@@ -81,12 +81,12 @@ impl ReplicaFixture {
             account.name = to.to_owned();
             Ok(())
         };
-        self.there.update_account(ann.expect("there").id, rename).await.expect("updated");
+        self.there.update_account(ann.expect("exists").id, rename).await.expect("updated");
     }
 
     async fn anns_name(&self) -> String {
         let ann = self.here.account_by_address(&address("ann@a.example")).await;
-        ann.expect("reads").expect("there").name.clone()
+        ann.expect("reads").expect("exists").name.clone()
     }
 }
 
@@ -129,7 +129,7 @@ async fn stale_replica_never_reports_absence() {
     }
     assert_unavailable(here.domain(&name("else.example")).await);
     assert!(!is_current_elsewhere(here).await);
-    let ann = here.account_by_address(&address("ann@a.example")).await.expect("reads").expect("there");
+    let ann = here.account_by_address(&address("ann@a.example")).await.expect("reads").expect("exists");
     assert!(here.may_send_as(ann.id, &address("sales@a.example")).await.expect("reads"));
     assert_unavailable(here.may_send_as(ann.id, &address("bob@a.example")).await);
     assert_unavailable(
@@ -191,7 +191,7 @@ async fn replica_logins_expire_before_mail_acceptance() {
     let scene = ReplicaFixture::new().await;
     let ReplicaFixture { here, there, severed, .. } = &scene;
     severed.freeze_replica().await.expect("reads");
-    let ann = there.account_by_login("ann").await.expect("reads").expect("there");
+    let ann = there.account_by_login("ann").await.expect("reads").expect("exists");
     let disable = |account: &mut Account| {
         account.enabled = false;
         Ok(())
@@ -200,7 +200,7 @@ async fn replica_logins_expire_before_mail_acceptance() {
     there.update_account(ann.id, disable).await.expect("updated");
     for login in ["ann", "ann@a.example"] {
         assert!(
-            here.account_by_login(login).await.expect("reads").expect("there").enabled,
+            here.account_by_login(login).await.expect("reads").expect("exists").enabled,
             "the login uses the outdated replica"
         );
     }
@@ -212,7 +212,7 @@ async fn replica_logins_expire_before_mail_acceptance() {
     assert_eq!(recipients(here, "ann@a.example").await, "ann@a.example");
     assert!(here.account(ann.id).await.expect("reads").is_some());
     scene.cut(false).await;
-    assert!(!here.account_by_login("ann").await.expect("reads").expect("there").enabled);
+    assert!(!here.account_by_login("ann").await.expect("reads").expect("exists").enabled);
     let MaybeStale { found, is_current } = here.account_of_enabled_domain(ann.id).await.expect("reads");
     assert!(found.is_some_and(|found| !found.enabled) && is_current);
 }

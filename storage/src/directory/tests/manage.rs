@@ -20,7 +20,7 @@ async fn duplicate_names_and_addresses_are_rejected() {
     let directory = two_domains().await;
     account(&directory, "ann@a.example").await;
     alias(&directory, "sales@a.example", &["ann@a.example"]).await;
-    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("created");
     assert!(is_taken(directory.create_domain(NewDomain::named(name("C.example"))).await));
     assert!(is_taken(directory.create_alias_domain(&name("b.example"), &name("a.example")).await));
     for at in ["ANN@a.example", "Sales@a.example"] {
@@ -46,10 +46,10 @@ async fn account_is_created_after_its_mailboxes() {
         made.lock().push((id, domain));
         Ok(())
     };
-    let ann = directory.create_account(new.clone(), first).await.expect("made");
+    let ann = directory.create_account(new.clone(), first).await.expect("created");
     assert_eq!(*made.lock(), [(ann.id, ann.domain)]);
     let again =
-        directory.create_account(new, async |_, _| panic!("nothing is made for an address that is taken"));
+        directory.create_account(new, async |_, _| panic!("mailboxes created for an address in use"));
     assert!(matches!(again.await, Err(Error::Exists(_))));
 }
 
@@ -84,7 +84,7 @@ async fn account_creation_fails_if_domain_was_replaced() {
 #[tokio::test]
 async fn deleted_ids_are_never_reused() {
     let (directory, database) = empty().await;
-    let domain = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    let domain = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let first = account(&directory, "ann@a.example").await;
     directory.delete_account(first.id).await.expect("deleted");
     let second = account(&directory, "ann@a.example").await;
@@ -92,7 +92,7 @@ async fn deleted_ids_are_never_reused() {
     directory.delete_domain(&name("a.example")).await.expect("deleted");
     drop(directory);
     let directory = Directory::open(database).await.expect("opens");
-    let again = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    let again = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let third = account(&directory, "ann@a.example").await;
     assert!(first.id < second.id && second.id < third.id && domain.id < again.id);
     let deleted = directory.deleted_accounts(None, 10).await.expect("lists");
@@ -112,11 +112,11 @@ async fn domain_with_many_aliases_is_deleted() {
     let local = LocalConfig { path: folder.path().into(), ..LocalConfig::default() };
     let database = Database::new(LocalEngine::open(local).await.expect("opens"));
     let directory = Directory::open(database.clone()).await.expect("opens");
-    let domain = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    let domain = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     alias(&directory, "sales@a.example", &["x@else.example"]).await;
     let one = keys::address(domain.id, "sales");
     let fill = async |tx: &mut Transaction| {
-        let value = tx.get(&one).await?.expect("was made");
+        let value = tx.get(&one).await?.expect("the alias exists");
         (0..MANY)
             .for_each(|number| tx.set(keys::address(domain.id, &format!("sales{number}")), value.clone()));
         Ok(())
@@ -137,7 +137,7 @@ async fn domain_with_accounts_cannot_be_deleted() {
     let directory = two_domains().await;
     let ann = account(&directory, "ann@a.example").await;
     alias(&directory, "sales@a.example", &["ann@a.example"]).await;
-    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("created");
     assert!(matches!(directory.delete_domain(&name("a.example")).await, Err(Error::Invalid(_))));
     assert_eq!(recipients(&directory, "ann@c.example").await, "ann@a.example");
     directory.delete_account(ann.id).await.expect("deleted");
@@ -155,7 +155,7 @@ async fn login_accepts_address_or_default_domain_name() {
     let directory = two_domains().await;
     let ann = account(&directory, "ann@a.example").await;
     alias(&directory, "sales@a.example", &["ann@a.example"]).await;
-    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("created");
     for (login, found) in [
         ("ann", true),
         ("ANN", true),
@@ -241,7 +241,7 @@ async fn page_among_many_others_needs_no_long_transaction() {
         Ok(())
     });
     let directory = Directory::open(Database::new(engine)).await.expect("opens");
-    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     for number in 0..100 {
         alias(&directory, &format!("a{number}@a.example"), &["x@else.example"]).await;
     }
@@ -338,17 +338,17 @@ async fn oversized_domain_or_account_is_rejected() {
     assert!(matches!(too_long, Err(Error::TooLarge(_))));
 
     for number in 0..ALIAS_DOMAINS {
-        directory.create_alias_domain(&name(&format!("n{number}.example")), &a).await.expect("room");
+        directory.create_alias_domain(&name(&format!("n{number}.example")), &a).await.expect("created");
     }
     let one_more = directory.create_alias_domain(&name("one-more.example"), &a).await;
     assert!(matches!(one_more, Err(Error::TooLarge(_))));
-    directory.create_alias_domain(&name("one-more.example"), &name("b.example")).await.expect("of another");
+    directory.create_alias_domain(&name("one-more.example"), &name("b.example")).await.expect("other domain");
 }
 
 #[tokio::test]
 async fn directory_skips_ids_after_data_loss() {
     let (directory, database) = empty().await;
-    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let before = account(&directory, "ann@a.example").await.id;
     data_loss::record_data_loss(&database).await.expect("commits");
     let directory = Directory::open(database.clone()).await.expect("opens");

@@ -30,7 +30,7 @@ async fn accounts_are_created_in_one_batch() {
     };
     // This lookup caches the absence of an account. Creating the account must invalidate that cache entry.
     assert_eq!(recipients(&directory, "u7@a.example").await, "unknown");
-    let outcomes = directory.create_accounts(new(&texts[1..]), first).await.expect("made");
+    let outcomes = directory.create_accounts(new(&texts[1..]), first).await.expect("created");
     let made: Vec<AccountId> = outcomes
         .into_iter()
         .map(|outcome| match outcome {
@@ -46,7 +46,7 @@ async fn accounts_are_created_in_one_batch() {
         directory.accounts(&name("a.example"), None, 1000).await.expect("lists").items.len(),
         made.len()
     );
-    let again = directory.create_accounts(new(&texts[1..]), nothing).await.expect("looks");
+    let again = directory.create_accounts(new(&texts[1..]), nothing).await.expect("repeated");
     assert!(again.iter().all(|outcome| matches!(outcome, Ok(AccountCreation::Existed))), "{again:?}");
 }
 
@@ -65,7 +65,7 @@ async fn invalid_account_does_not_block_batch() {
         "dan@b.example",
     ]);
     accounts[6].name = "a\nb".into();
-    let outcomes = directory.create_accounts(accounts, nothing).await.expect("made");
+    let outcomes = directory.create_accounts(accounts, nothing).await.expect("created");
     use AccountCreation::{Existed, Made};
     assert!(
         matches!(
@@ -103,7 +103,7 @@ async fn batch_creation_respects_concurrent_changes() {
         directory.delete_domain(&name("b.example")).await
     };
     let accounts = new(&["ann@a.example", "bob@a.example", "cat@b.example"]);
-    let outcomes = directory.create_accounts(accounts, first).await.expect("made");
+    let outcomes = directory.create_accounts(accounts, first).await.expect("created");
     let Ok(AccountCreation::Made(bob)) = outcomes[1] else { panic!("{outcomes:?}") };
     assert!(matches!(outcomes[0], Ok(AccountCreation::Existed)), "{outcomes:?}");
     assert!(matches!(outcomes[2], Err(Error::NotFound(_))), "{outcomes:?}");

@@ -144,7 +144,7 @@ async fn apply(directory: &Directory, command: &Command) -> bool {
 
 async fn agree(commands: Vec<Command>) -> Result<(), TestCaseError> {
     let (directory, _) = empty().await;
-    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let mut model = Model::default();
     for command in &commands {
         prop_assert_eq!(apply(&directory, command).await, model.apply(command), "{:?}", command);

@@ -22,7 +22,7 @@ async fn allow(directory: &Directory, count: u32) -> Result<Arc<Domain>> {
 
 async fn with_ann() -> (Directory, Database, Arc<Account>) {
     let (directory, database) = empty().await;
-    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     allow(&directory, 2).await.expect("changed");
     let ann = account(&directory, "ann@a.example").await;
     (directory, database, ann)
@@ -55,24 +55,24 @@ async fn domain_limits_personal_aliases() {
     let bob = account(&directory, "bob@a.example").await;
     assert!(matches!(create(&directory, &ann, "bob@a.example", None).await, Err(Error::Exists(_))));
     for at in ["one@a.example", "two@a.example"] {
-        create(&directory, &ann, at, None).await.expect("made");
+        create(&directory, &ann, at, None).await.expect("created");
     }
     assert!(matches!(create(&directory, &ann, "three@a.example", None).await, Err(Error::TooLarge(_))));
     let one = address("one@a.example");
     assert!(matches!(directory.delete_personal_alias(&bob, &one).await, Err(Error::NotFound(_))));
     directory.delete_personal_alias(&ann, &one).await.expect("deleted");
-    create(&directory, &ann, "three@a.example", None).await.expect("made");
+    create(&directory, &ann, "three@a.example", None).await.expect("created");
     allow(&directory, 0).await.expect("changed");
     assert!(matches!(create(&directory, &bob, "four@a.example", None).await, Err(Error::Denied(_))));
-    assert_eq!(recipients(&directory, "two@a.example").await, "ann@a.example", "existing ones stay");
+    assert_eq!(recipients(&directory, "two@a.example").await, "ann@a.example", "existing aliases stay");
     assert!(matches!(allow(&directory, limits::PERSONAL_ALIASES + 1).await, Err(Error::Invalid(_))));
 }
 
 #[tokio::test]
 async fn personal_alias_ends_with_expiry_or_owner() {
     let (directory, database, ann) = with_ann().await;
-    create(&directory, &ann, "short@a.example", Some(2)).await.expect("made");
-    create(&directory, &ann, "long@a.example", Some(9)).await.expect("made");
+    create(&directory, &ann, "short@a.example", Some(2)).await.expect("created");
+    create(&directory, &ann, "long@a.example", Some(9)).await.expect("created");
     directory.rename_account(&ann.address, &address("anna@a.example")).await.expect("renamed");
     assert_eq!((expire(&directory, &database, 1).await, stored_keys(&database).await), (0, 6));
     assert_eq!(recipients(&directory, "short@a.example").await, "anna@a.example");
@@ -91,7 +91,7 @@ async fn alias_with_other_targets_does_not_expire() {
     let changed = |at: &str| Alias { address: address(at), targets: addresses(&["x@else.example"]) };
     let (here, elsewhere) = (changed("one@a.example"), changed("two@a.example"));
     for at in ["one@a.example", "two@a.example"] {
-        create(&directory, &ann, at, Some(1)).await.expect("made");
+        create(&directory, &ann, at, Some(1)).await.expect("created");
     }
     directory.update_alias(&here).await.expect("changed");
     // Change the alias as an earlier release does, without updating the record of its owner.

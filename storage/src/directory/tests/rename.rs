@@ -11,7 +11,7 @@ async fn with_member(member: &str) -> Directory {
     let directory = two_domains().await;
     account(&directory, "ann@a.example").await;
     let (dev, owners) = (address("dev@b.example"), addresses(&["boss@b.example"]));
-    directory.create_group(NewGroup { address: dev.clone(), is_list: true, owners }).await.expect("made");
+    directory.create_group(NewGroup { address: dev.clone(), is_list: true, owners }).await.expect("created");
     directory.add_group_members(&dev, &addresses(&[member])).await.expect("added");
     directory
 }
@@ -61,7 +61,7 @@ async fn interrupted_rename_is_finished_once() {
     directory.add_group_members(&dev, std::slice::from_ref(&ann)).await.expect("added");
     directory.rename_account(&ann, &anna).await.expect("repeated");
     assert_eq!(members(&directory).await.len(), 2, "the alias was added later");
-    directory.rename_account(&anna, &ann).await.expect("taken back");
+    directory.rename_account(&anna, &ann).await.expect("renamed back");
     assert_eq!(members(&directory).await, [ann]);
     assert_eq!(directory.existing_group(&dev).await.expect("exists").members, 1);
 }

@@ -7,7 +7,7 @@ use crate::{Error, limits};
 #[tokio::test]
 async fn addresses_resolve_with_subaddress_and_domain_alias() {
     let directory = two_domains().await;
-    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("created");
     account(&directory, "Ann@a.example").await;
     account(&directory, "ann+own@a.example").await;
     alias(&directory, "sales@a.example", &["ann@a.example", "out@else.example"]).await;
@@ -106,7 +106,7 @@ async fn postmaster_and_abuse_resolve_in_every_domain() {
     account(&directory, "abuse@b.example").await;
     assert_eq!(recipients(&directory, "abuse@b.example").await, "abuse@b.example");
     let Resolution::Deliver { accounts, .. } = directory.resolve_postmaster().await.expect("resolves") else {
-        panic!("bare postmaster exists");
+        panic!("<postmaster> without a domain did not resolve");
     };
     assert_eq!(accounts[0].address, address("ann@a.example"));
 }
@@ -199,7 +199,7 @@ async fn alias_expansion_over_limit_is_rejected() {
 #[tokio::test]
 async fn account_sends_only_as_its_addresses() {
     let directory = two_domains().await;
-    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &name("a.example")).await.expect("created");
     let ann = account(&directory, "ann@a.example").await;
     forwarding(&directory, "bob@a.example", &["ann@a.example"], true).await;
     alias(&directory, "sales@a.example", &["team@b.example"]).await;
@@ -237,7 +237,7 @@ async fn relaying_domain_accepts_listed_recipients_only() {
     };
     let mut relay = DomainRelay { host: "exchange.example".into(), port: 25, any_recipient: false };
     relay_to(Some(relay.clone())).await;
-    directory.create_alias_domain(&name("c.example"), &domain).await.expect("made");
+    directory.create_alias_domain(&name("c.example"), &domain).await.expect("created");
     let listed = addresses(&["Bob@a.example", "carl@a.example", "moved@a.example"]);
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("added"), 3);
     assert_eq!(directory.add_relay_recipients(&domain, &listed).await.expect("repeated"), 0);

@@ -8,7 +8,7 @@ use crate::{Error, Result};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_of_competing_nodes_meets_precondition() {
     let (first, database) = empty().await;
-    first.create_domain(NewDomain::named(name("a.example"))).await.expect("made");
+    first.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     let ann = account(&first, "ann@a.example").await;
     let mut changes = Vec::new();
     for number in 0..8 {

@@ -39,7 +39,7 @@ async fn scripts_are_limited_and_deleted_with_account() {
     }
     assert!(matches!(directory.put_script(ann, &script("x", "keep;")).await, Err(Error::TooLarge(_))));
     assert!(matches!(directory.put_script(ann, &script("a\nb", "keep;")).await, Err(Error::Invalid(_))));
-    directory.put_script(ann, &script("0", "stop;")).await.expect("replaces one");
+    directory.put_script(ann, &script("0", "stop;")).await.expect("replacing is allowed at the limit");
     directory.activate_script(ann, Some("0")).await.expect("activated");
     directory.delete_account(ann).await.expect("deleted");
     assert_eq!(directory.scripts(ann).await.expect("lists"), []);

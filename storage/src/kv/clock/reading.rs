@@ -51,7 +51,7 @@ impl Clock {
     #[cfg(test)]
     pub(crate) fn set_last_sync(&self, age: std::time::Duration) {
         self.inner.known.lock().since =
-            Instant::now().checked_sub(age).expect("the machine has run for longer");
+            Instant::now().checked_sub(age).expect("the machine's uptime exceeds `age`");
     }
 }
 

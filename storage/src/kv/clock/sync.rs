@@ -151,7 +151,7 @@ impl Database {
         Ok(stored.map(|stored| stored.since(copied)))
     }
 
-    /// Syncs the clock periodically until `stop`.
+    /// Spawns a task that syncs the clock periodically until `stop` is cancelled.
     pub fn spawn_clock(&self, tasks: &TaskTracker, stop: CancellationToken) {
         let database = self.clone();
         tasks.spawn(async move {

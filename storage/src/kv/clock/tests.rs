@@ -18,7 +18,7 @@ fn seconds(count: u64) -> Duration {
 }
 
 async fn stored(database: &Database) -> Timestamp {
-    database.run(async |tx| read(tx).await).await.expect("reads").expect("founded")
+    database.run(async |tx| read(tx).await).await.expect("reads").expect("the clock exists")
 }
 
 /// An event, some time after the previous one.
@@ -116,7 +116,7 @@ impl World {
             self.engine.script_commits([CommitFault::Unknown { done }], 0);
         }
         match &node.clock {
-            Some(clock) => clock.sync_locked(|| monotonic).await.expect("met"),
+            Some(clock) => clock.sync_locked(|| monotonic).await.expect("syncs"),
             None => {
                 let opened = Clock::open_at(self.engine.clone(), || wall, || monotonic).await;
                 node.clock = Some(opened.expect("opened"));
@@ -175,7 +175,7 @@ async fn store_clock_stops_when_not_persisted() {
     let stands = founded.plus(CLOCK_MAX_EXTRAPOLATION);
     assert_eq!((shown_after(seconds(60)), shown_after(seconds(3600))), (stands, stands));
     for kept in 0..=1000 {
-        clock.sync_locked(|| start + seconds(3600) + CLOCK_SYNC_INTERVAL * kept).await.expect("kept");
+        clock.sync_locked(|| start + seconds(3600) + CLOCK_SYNC_INTERVAL * kept).await.expect("syncs");
     }
     let time = CLOCK_SYNC_INTERVAL * 1000;
     assert_eq!(shown_after(seconds(3600) + time), stands.plus(time));
@@ -187,9 +187,9 @@ async fn store_clock_stops_when_not_persisted() {
 async fn stopped_clock_reads_time_from_store() {
     let (engine, start) = (MemoryEngine::new(), Instant::now());
     let (one, other) = (opened(&engine, start).await, opened(&engine, start).await);
-    let founded = other.current(|| start).await.expect("in memory");
+    let founded = other.current(|| start).await.expect("served from memory");
     for minute in 1..=10 {
-        one.current(|| start + seconds(60 * minute)).await.expect("moved on");
+        one.current(|| start + seconds(60 * minute)).await.expect("syncs");
     }
     let later = start + seconds(600);
     assert_eq!(
@@ -198,6 +198,6 @@ async fn stopped_clock_reads_time_from_store() {
         "stored by the other node"
     );
     engine.close().await;
-    assert!(other.current(|| later + seconds(59)).await.is_ok(), "in memory");
+    assert!(other.current(|| later + seconds(59)).await.is_ok(), "served from memory");
     assert!(matches!(other.current(|| later + seconds(60)).await, Err(Error::Closed)));
 }

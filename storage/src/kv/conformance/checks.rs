@@ -52,7 +52,7 @@ async fn keys(tx: &mut Transaction, range: KeyRange, limit: Option<usize>, rever
 }
 
 fn number(value: Option<Bytes>) -> u64 {
-    u64::from_le_bytes(value.expect("there").as_ref().try_into().expect("eight octets"))
+    u64::from_le_bytes(value.expect("exists").as_ref().try_into().expect("eight octets"))
 }
 
 async fn ranges_in_order(database: Database) {
@@ -157,14 +157,14 @@ fn assert_conflict(outcome: Result<(), Error>) {
 async fn reads_conflict_with_writes(database: Database) {
     let get = async |tx: &mut Transaction| drop(tx.get(b"a").await.expect("reads"));
     assert_conflict(interleave(&database, "a", get).await);
-    interleave(&database, "b", get).await.expect("another key");
+    interleave(&database, "b", get).await.expect("a write to another key does not conflict");
     let snapshot = async |tx: &mut Transaction| drop(tx.get_snapshot(b"a").await.expect("reads"));
     interleave(&database, "a", snapshot).await.expect("a snapshot read has no conflict");
     let own = async |tx: &mut Transaction| {
         tx.set("a", "own");
         tx.get(b"a").await.expect("reads");
     };
-    interleave(&database, "a", own).await.expect("reading an own write causes no conflict");
+    interleave(&database, "a", own).await.expect("reading its own write causes no conflict");
     let blind = async |tx: &mut Transaction| tx.add("a", 1);
     interleave(&database, "a", blind).await.expect("a blind write has no conflict");
 }
@@ -174,13 +174,13 @@ async fn range_reads_conflict_as_far_as_they_went(database: Database) {
     let whole = async |tx: &mut Transaction| drop(keys(tx, KeyRange::new("a", "h"), None, false).await);
     assert_conflict(interleave(&database, "e", whole).await);
     assert_conflict(interleave(&database, "g", whole).await);
-    interleave(&database, "h", whole).await.expect("a key after the range");
+    interleave(&database, "h", whole).await.expect("a key after the range does not conflict");
     let first = async |tx: &mut Transaction| drop(keys(tx, KeyRange::new("a", "h"), Some(1), false).await);
     assert_conflict(interleave(&database, "a", first).await);
-    interleave(&database, "c", first).await.expect("a key after the last one returned");
+    interleave(&database, "c", first).await.expect("keys after the last one returned do not conflict");
     let last = async |tx: &mut Transaction| drop(keys(tx, KeyRange::new("a", "f\0"), Some(1), true).await);
     assert_conflict(interleave(&database, "f", last).await);
-    interleave(&database, "c", last).await.expect("a key before the last one returned");
+    interleave(&database, "c", last).await.expect("keys before the last one returned do not conflict");
     let snapshot = async |tx: &mut Transaction| {
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         tx.range(KeyRange::new("a", "h"), options).collect().await.expect("reads");
@@ -279,7 +279,7 @@ async fn versionstamps_ascend(database: Database) {
     let stamp = |key: &[u8]| Versionstamp(key.try_into().expect("ten octets"));
     assert_eq!(pairs.iter().map(|(key, _)| stamp(&key[4..])).collect::<Vec<_>>(), stamps);
     assert_eq!(pairs.iter().map(|(_, value)| value[0]).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
-    let last = tx.get(b"last").await.expect("reads").expect("there");
+    let last = tx.get(b"last").await.expect("reads").expect("exists");
     assert_eq!(stamp(&last[1..11]), stamps[4]);
 }
 
@@ -288,11 +288,11 @@ async fn watches_end_on_change(database: Database) {
     let mut tx = database.begin();
     let mut watch = tx.watch(b"a").await.expect("watches");
     write(&database, &[("b", "1")]).await;
-    assert!((&mut watch).now_or_never().is_none(), "another key");
+    assert!((&mut watch).now_or_never().is_none(), "a write to another key must not end the watch");
     let waiting = tokio::spawn(watch);
     write(&database, &[("a", "2")]).await;
     waiting.await.expect("joins").expect("ends");
-    tx.watch(b"a").await.expect("watches").await.expect("what changed before counts");
+    tx.watch(b"a").await.expect("watches").await.expect("an earlier change ends the watch");
     let mut tx = database.begin();
     let absent = tokio::spawn(tx.watch(b"c").await.expect("watches"));
     write(&database, &[("c", "1")]).await;
@@ -352,7 +352,7 @@ async fn large_values_read_back(database: Database) {
     database.run(fill).await.expect("commits");
     let mut tx = database.begin();
     for (seed, length) in (1..).zip(lengths) {
-        let read = tx.get(format!("v{seed}").as_bytes()).await.expect("reads").expect("there");
+        let read = tx.get(format!("v{seed}").as_bytes()).await.expect("reads").expect("exists");
         assert!(read == value(seed, length), "value of {length} octets");
     }
     let pairs = tx.range(KeyRange::prefix(b"v"), RangeOptions::default()).collect().await.expect("reads");

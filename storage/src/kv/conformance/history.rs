@@ -70,7 +70,7 @@ pub async fn check_together(engines: &[Arc<dyn Engine>], seed: u64) -> Result<us
     for (mark, done) in unknown {
         let stamp = retry_temporary(async || database.run(async |tx| tx.get(&mark).await).await).await?;
         if let Some(stamp) = stamp {
-            let place = stamp[..].try_into().map_err(|_| "a mark is a versionstamp")?;
+            let place = stamp[..].try_into().map_err(|_| "the stored mark is not a versionstamp")?;
             history.push(CommittedTransaction { place: Versionstamp(place), ..done });
         }
     }
@@ -212,7 +212,7 @@ fn replay(history: &[CommittedTransaction]) -> Result<State, String> {
     let mut states: BTreeMap<Version, State> = BTreeMap::from([(Version(0), State::new())]);
     let mut state = State::new();
     for done in history {
-        let (_, read) = states.range(..=done.read).next_back().expect("version 0 is there");
+        let (_, read) = states.range(..=done.read).next_back().expect("version 0 always exists");
         // A snapshot read sees the state at its read version and the transaction's own writes.
         let mut seen = read.clone();
         for step in &done.steps {
@@ -227,7 +227,7 @@ fn replay(history: &[CommittedTransaction]) -> Result<State, String> {
                 }
             };
             if !expected {
-                return Err(format!("{step:?} of {done:?} is not what {state:?} holds"));
+                return Err(format!("{step:?} of {done:?} does not match the state {state:?}"));
             }
         }
         if done.wrote {

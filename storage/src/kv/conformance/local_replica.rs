@@ -16,15 +16,15 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Each change writes its number to all of these keys.
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
-/// Checks that every state read from the replica is one that the database had, that it is not older than
-/// states read before, and that the last change arrives.
+/// Checks that the replica shows only states that the database actually had, never goes back in time, and
+/// eventually shows the last change.
 pub(super) async fn are_states_that_were(database: Database) {
     let Some(copy) = database.local_replica() else { return };
     let begun = Arc::new(AtomicU64::new(0));
     let writing = tokio::spawn(write_all(database, begun.clone()));
     let (mut last, started) = (0, Instant::now());
     while last < CHANGES {
-        assert!(started.elapsed() < PATIENCE, "the replica stays at {last}");
+        assert!(started.elapsed() < PATIENCE, "the replica is stuck at change {last}");
         let together = of_one_moment(&all(copy.as_ref(), KEYS.len(), false).await);
         let then = number(copy.get(b"c").await.expect("reads").as_ref());
         let newest = begun.load(Ordering::SeqCst);

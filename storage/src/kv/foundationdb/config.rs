@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use crate::{Error, Result, limits};
 
-/// Selects the database, and the keys in it.
+/// Selects the FoundationDB database and the key prefix within it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundationDbConfig {
     /// Cluster file. With `None`, the file named by `FDB_CLUSTER_FILE` is used if that variable is set, and
@@ -35,7 +35,7 @@ pub(super) fn check_prefix(name: &str) -> Result<()> {
     let is_ours = |octet: u8| octet.is_ascii_lowercase() || octet.is_ascii_digit() || b"-_.".contains(&octet);
     if name.is_empty() || name.len() > limits::FOUNDATIONDB_PREFIX_OCTETS || !name.bytes().all(is_ours) {
         let most = limits::FOUNDATIONDB_PREFIX_OCTETS;
-        let text = format!("prefix {name:?}: 1 to {most} of a-z, 0-9, '-', '_', '.'");
+        let text = format!("prefix {name:?}: expected 1 to {most} characters out of a-z, 0-9, '-', '_', '.'");
         return Err(Error::Invalid(text.into()));
     }
     Ok(())

@@ -194,7 +194,7 @@ impl Engine for FoundationDbEngine {
         let read =
             errors::read(|| async { Ok(self.begin_at(at)?.get_range(&option, 1, true).await) }).await?;
         if read.is_empty() && read.more() {
-            return Err(unavailable("FoundationDB returned no pairs of a range that has more".into()));
+            return Err(unavailable("FoundationDB returned no pairs but reported more to read".into()));
         }
         let pair = |pair: &::foundationdb::future::FdbKeyValue| {
             Ok((self.prefix.strip(pair.key())?, Bytes::copy_from_slice(pair.value())))

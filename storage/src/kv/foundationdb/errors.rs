@@ -8,7 +8,7 @@
 //! | 2101 `transaction_too_large`, 2102 `key_too_large`, 2103 `value_too_large` | `TooLarge` |
 //! | 1032 `too_many_watches`, 1042 and 1078 (proxies out of memory) | `Overloaded` |
 //! | 1051, 1213 and 1223 (throttled) | `Overloaded` |
-//! | 1009 `future_version`, 1037 `process_behind` | asked again, then `Unavailable` |
+//! | 1009 `future_version`, 1037 `process_behind` | retried, then `Unavailable` |
 //! | 1038 `database_locked` | `Unavailable` |
 //! | other codes from 2000 to 2999 (misuse of the API) | `Invalid` |
 //! | others on a read (1031 `transaction_timed_out`, …), our own timeout | `Unavailable` |

@@ -61,7 +61,7 @@ mod tests {
         assert_eq!(&short.key(b"A")[..], b"\x02mail\0A");
         let all = KeyRange::new(short.key(b""), short.key(b"\xff"));
         assert!(all.contains(&short.key(b"2")) && !all.contains(&long.key(b"A")));
-        assert_eq!(&short.strip(b"\x02mail\0A").expect("its own")[..], b"A");
+        assert_eq!(&short.strip(b"\x02mail\0A").expect("has the prefix")[..], b"A");
         assert!(short.strip(&long.key(b"A")).is_err());
         for wrong in ["", "Mail", "a/b", "a\0b", &"a".repeat(limits::FOUNDATIONDB_PREFIX_OCTETS + 1)] {
             assert!(matches!(KeyPrefix::new(wrong), Err(Error::Invalid(_))), "{wrong}");

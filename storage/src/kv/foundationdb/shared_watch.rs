@@ -101,7 +101,7 @@ mod tests {
             kept = change.take();
             async move { changed.await.map_err(|_| Error::Closed) }.boxed()
         };
-        let member = watched.watch(Bytes::from("a"), Version(at), native).expect("room");
+        let member = watched.watch(Bytes::from("a"), Version(at), native).expect("below the limit");
         (member, kept)
     }
 
@@ -114,7 +114,7 @@ mod tests {
         let (older, own) = watch(&watched, 3);
         assert!(own.is_some(), "the first watch misses changes between 3 and 5");
         drop(older);
-        assert!(change.expect("made").send(()).is_ok());
+        assert!(change.expect("created").send(()).is_ok());
         first.await.expect("ends");
         second.await.expect("ends too");
         let (_, again) = watch(&watched, 9);
@@ -127,7 +127,7 @@ mod tests {
         let watched = Arc::new(SharedWatches::default());
         let (first, change) = watch(&watched, 5);
         let (second, _) = watch(&watched, 5);
-        let change = change.expect("made");
+        let change = change.expect("created");
         drop(first);
         assert!(!change.is_closed());
         drop(second);

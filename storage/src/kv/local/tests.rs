@@ -57,13 +57,13 @@ async fn assert_filled(database: &Database, count: u32, octets: usize) {
     let mut pairs =
         tx.range(KeyRange::prefix(b"k"), RangeOptions { snapshot: true, ..RangeOptions::default() });
     for number in 0..count {
-        let (key, found) = pairs.next().await.expect("reads").expect("there");
+        let (key, found) = pairs.next().await.expect("reads").expect("exists");
         assert_eq!(key, format!("k{number:05}"));
         assert!(found == value(number, octets), "value {number}");
     }
     assert_eq!(pairs.next().await.expect("reads"), None);
     drop(pairs);
-    let total = tx.get(b"count").await.expect("reads").expect("there");
+    let total = tx.get(b"count").await.expect("reads").expect("exists");
     assert_eq!(total.as_ref(), u64::from(count).to_le_bytes());
 }
 
@@ -129,7 +129,7 @@ async fn folder_copied_while_running_opens() {
 }
 
 fn copy_folder(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("makes");
+    std::fs::create_dir_all(to).expect("creates");
     for entry in std::fs::read_dir(from).expect("lists") {
         let entry = entry.expect("lists");
         let target = to.join(entry.file_name());
@@ -165,7 +165,7 @@ async fn missing_log_is_reported_as_corrupt() {
 async fn wait_until(condition: impl Fn() -> bool) {
     let begun = Instant::now();
     while !condition() {
-        assert!(begun.elapsed() < Duration::from_secs(60), "waited for too long");
+        assert!(begun.elapsed() < Duration::from_secs(60), "timed out waiting for the condition");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -187,12 +187,12 @@ async fn unreferenced_log_files_are_deleted() {
     engine.seal();
     wait_until(|| engine.log_files() < 8).await;
     let read = async |tx: &mut Transaction| tx.get(b"k00000").await;
-    let value_read = database.run(read).await.expect("reads").expect("there");
+    let value_read = database.run(read).await.expect("reads").expect("exists");
     assert!(value_read == value(0, 10_000));
     engine.close().await;
     drop((engine, database));
     let (_, database) = open(&config).await;
-    assert!(database.run(read).await.expect("reads").expect("there") == value(0, 10_000));
+    assert!(database.run(read).await.expect("reads").expect("exists") == value(0, 10_000));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -122,7 +122,7 @@ impl<E> CommitQueue<E> {
         self.filled.notify_one();
     }
 
-    /// Records the outcome of a flush or compaction; `None`: it succeeded.
+    /// Records the outcome of a flush or compaction. `None` means success.
     pub(crate) fn set_maintenance_error(&self, with: Maintenance, trouble: Option<Error>) {
         self.state.lock().trouble[with as usize] = trouble;
         self.filled.notify_one();
@@ -139,7 +139,8 @@ impl<E> CommitQueue<E> {
         self.filled.notify_one();
     }
 
-    /// Waits for the next action. `is_idle` says that no entry is in flight, so the thread may end.
+    /// Waits for the next action. `is_idle` means that no entry is in flight, so the thread may exit.
+    /// `waits_for` returns the maintenance task that is stalling writes, if any.
     pub(crate) fn next(
         &self,
         readiness: &ResolverState,

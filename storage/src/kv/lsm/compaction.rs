@@ -19,7 +19,7 @@ const COMPACTION_STEPS: usize = 64;
 const TABLE_OCTETS: u64 = 32 * 1024 * 1024;
 
 /// Compacts when woken and periodically, until shutdown. Retries failures with backoff, because each attempt
-/// writes a lot.
+/// writes a lot of data.
 pub(crate) fn compact<E>(store: &LsmStore, inbox: &CommitQueue<E>, bell: &WorkerSignal) {
     let strategy = Arc::new(lsm_tree::compaction::Leveled::default().with_table_target_size(TABLE_OCTETS));
     let (mut next, mut backoff) = (Instant::now(), Backoff::new(TICK, BACKOFF_MAX));

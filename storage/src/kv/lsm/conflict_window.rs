@@ -86,9 +86,9 @@ impl ConflictWindow {
         while self.ranges.pop_front_if(|(version, _)| *version <= floor).is_some() {}
     }
 
-    /// Rolls back the versions after `applied`, which were not committed and will be reused. The keys that
-    /// they wrote count as written at `applied`, so that current reads do not conflict with them. Older reads
-    /// may conflict needlessly, because the previous write versions are lost.
+    /// Rolls back the versions later than `applied`; they were not committed and will be reused. The keys
+    /// that they wrote count as written at `applied`, so that current reads do not conflict with them. Older
+    /// reads may conflict needlessly, because the previous write versions are lost.
     pub(crate) fn roll_back(&mut self, Version(applied): Version) {
         self.points.values_mut().for_each(|version| *version = applied.min(*version));
         self.ranges.iter_mut().for_each(|(version, _)| *version = applied.min(*version));

@@ -19,7 +19,7 @@ pub(super) struct FlushWorker<E> {
     pub(super) inbox: Arc<CommitQueue<E>>,
     pub(super) bell: Arc<WorkerSignal>,
     pub(super) life: Duration,
-    // Samples of the newest version and the time of each, oldest first.
+    // Timestamped samples of the newest version, oldest first.
     pub(super) version_times: VecDeque<(Instant, u64)>,
     // Index of the last log entry that the tree's files contain.
     pub(super) persisted: u64,

@@ -21,7 +21,7 @@ fn entry(octets: &Bytes) -> Result<()> {
     // The builder stores all values of a transaction inline or none, so it cannot re-encode a batch that
     // mixes the two forms.
     let Some(written) = again(&batch) else { return Ok(()) };
-    let read = WriteBatch::decode(&written).expect("own form");
+    let read = WriteBatch::decode(&written).expect("decodes");
     assert_eq!(again(&read).expect("not mixed"), written);
     assert_eq!((read.first, read.last()), (batch.first, batch.last()));
     Ok(())

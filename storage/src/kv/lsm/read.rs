@@ -118,7 +118,7 @@ impl LsmStore {
         let value = self.log.read_at(place.position, place.length as usize)?;
         if crc32c::crc32c(&value) != place.crc {
             return Err(Error::Corrupt(
-                format!("checksum mismatch of the value at {:?}", place.position).into(),
+                format!("checksum mismatch in the value at {:?}", place.position).into(),
             ));
         }
         Ok(value)

@@ -56,7 +56,7 @@ impl Resolver {
         (!waiting.is_empty()).then(|| (builder.finish(), Waiters(waiting)))
     }
 
-    /// Rolls back all versions after `applied`, which were not committed. No entry may be in flight.
+    /// Rolls back the uncommitted versions, which are all those after `applied`. No entry may be in flight.
     pub(crate) fn take_back(&mut self, applied: Version) {
         self.next_version = applied.0 + 1;
         self.window.roll_back(applied);

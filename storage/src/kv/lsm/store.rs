@@ -84,7 +84,7 @@ pub(crate) struct EntryToApply<'e> {
     pub(crate) internal_pair: Option<(&'static [u8], Bytes)>,
 }
 
-/// A tree with log entries that are not replayed yet.
+/// A tree that has been opened, but whose log has not been replayed yet.
 pub(crate) struct OpenedTree {
     pub(super) tree: AnyTree,
     /// Assigns sequence numbers to the tree's items and files.
@@ -105,8 +105,8 @@ pub(super) fn snapshot_seqno(version: u64) -> u64 {
 
 impl LsmStore {
     /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
-    /// list, so the folder is synced first. If this process had the tree open before, readers from that time
-    /// may still be deleting such tables at the same time, so opening is retried if a file is missing.
+    /// list, so the folder is synced first. If this process had the tree open before, its old readers may be
+    /// deleting such tables concurrently. Opening is therefore retried if a file is missing.
     pub(crate) fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
@@ -286,9 +286,9 @@ impl LsmStore {
         self.full_scans.load(Ordering::Acquire) > 0
     }
 
-    /// Handles a failed flush or compaction, which will be retried. If only its last step failed, the file
-    /// `current` already names a new manifest that is unknown to the tree in memory, so the tree would
-    /// overwrite that manifest. In that case the process must abort, as after a failed sync.
+    /// Handles a failed flush or compaction, which is normally retried. If only its last step failed, the
+    /// file `current` already points to a new manifest. The tree in memory does not know that manifest and
+    /// would overwrite it, so the process must abort, as after a failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join("current"));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));

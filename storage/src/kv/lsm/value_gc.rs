@@ -59,7 +59,7 @@ impl<E> ValueGc<E> {
         self.pass_since = None;
     }
 
-    /// Forgets a segment that is deleted.
+    /// Drops the scan schedule of a deleted segment.
     pub(super) fn forget(&mut self, segment: u64) {
         self.scans.remove(&segment);
     }
@@ -179,8 +179,8 @@ mod tests {
             }
             values.scans.values().filter(|scan| scan.next > now).count()
         };
-        assert_eq!(pass(false), segments.len(), "the first scans follow later");
-        assert_eq!(pass(true), 1, "others wait for the next pass");
+        assert_eq!(pass(false), segments.len(), "no segment is due in the first pass");
+        assert_eq!(pass(true), 1, "the other segments wait for the next pass");
         assert_eq!((2..=segments.len()).map(|_| pass(false)).last(), Some(segments.len()));
     }
 }

@@ -221,10 +221,10 @@ mod tests {
         builder.push(&mutations, Version(9), false);
         builder.push(&mutations[..1], Version(10), true);
         let payload = builder.finish();
-        let batch = WriteBatch::decode(&payload).expect("own octets");
+        let batch = WriteBatch::decode(&payload).expect("decodes");
         assert_eq!((batch.first, batch.last()), (Version(9), Version(10)));
-        let [first, second] = &batch.transactions[..] else { panic!("two transactions") };
-        let WriteOp::Set(_, value, at) = &first[0] else { panic!("a set") };
+        let [first, second] = &batch.transactions[..] else { panic!("expected two transactions") };
+        let WriteOp::Set(_, value, at) = &first[0] else { panic!("expected a `Set`") };
         assert_eq!(&payload[*at..*at + value.len()], b"value");
         assert_eq!(first[3], WriteOp::Add(key.clone(), -5));
         let stamped = [&[1][..], &Versionstamp::new(Version(9), 0).0].concat();

@@ -1,4 +1,4 @@
-//! Sets the store clock ahead, for tests of what happens after days.
+//! Sets the store clock ahead, for tests of behaviour that takes days to occur.
 
 use std::time::Duration;
 

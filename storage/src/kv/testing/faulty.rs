@@ -63,8 +63,8 @@ impl FaultyEngine {
         (whims.unknown_percent, whims.lost_percent) = (in_a_hundred, lost_in_a_hundred);
     }
 
-    /// Scripts the outcomes of the next commits. After each of them the engine is unavailable for `away`
-    /// transactions. Ends a current outage.
+    /// Scripts the outcomes of the next commits. After each scripted commit, the next `away` transactions
+    /// fail with `Unavailable`. Also ends any current outage.
     pub(crate) fn script_commits(&self, ends: impl IntoIterator<Item = CommitFault>, away: u32) {
         let mut whims = self.whims.lock();
         whims.next = ends.into_iter().collect();

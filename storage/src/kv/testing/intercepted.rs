@@ -41,7 +41,7 @@ pub struct InterceptedEngine {
 struct FrozenReplica(BTreeMap<Bytes, Bytes>);
 
 impl InterceptedEngine {
-    /// Creates an engine that waits for the hook before each call, and fails if the hook does.
+    /// Creates an engine that awaits the hook `guard` before each call. If the hook fails, the call fails.
     pub fn new(
         engine: Arc<MemoryEngine>,
         guard: impl Fn(EngineCall) -> BoxFuture<'static, Result<()>> + Send + Sync + 'static,

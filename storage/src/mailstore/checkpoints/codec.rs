@@ -223,7 +223,7 @@ mod tests {
             let mut by_records = Vec::new();
             for (part, value) in encode_blocks(&snapshot) {
                 prop_assert!(value.len() <= CHECKPOINT_PART_OCTETS);
-                match decode(&value, part, (&mut table, &KeywordTable::default())).expect("own form") {
+                match decode(&value, part, (&mut table, &KeywordTable::default())).expect("decodes") {
                     Some(block) => runs.extend(block),
                     None => by_records.push(block_uids(part)),
                 }

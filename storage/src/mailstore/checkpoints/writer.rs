@@ -124,8 +124,8 @@ fn is_due(head: Option<&[u8]>, counters: Counters) -> bool {
     behind >= wanted.clamp(1, CHECKPOINT_BEHIND_COMMITS)
 }
 
-// Fails if the mailbox or account was deleted, or another node wrote the checkpoint. Reads with a conflict,
-// so that the result stays valid until the commit.
+// Fails if the mailbox or account was deleted, or another node wrote the checkpoint. The reads add conflict
+// ranges, so that the result stays valid until the commit.
 async fn check_still_current(tx: &mut Transaction, mailbox: MailboxKey, known: Option<&Bytes>) -> Result<()> {
     read_account(tx, mailbox.account).await?;
     let record = tx.get(&keys::mailbox(mailbox)).await?;

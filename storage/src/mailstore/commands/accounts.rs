@@ -57,7 +57,8 @@ impl MailStore {
             record.deleted = true;
             let mailboxes = tx.range(keys::mailboxes(account), RangeOptions::default()).collect().await?;
             tx.set(keys::account(account), record.encode());
-            // Read with a conflict, so that no octets of concurrent deliveries remain in the domain's usage.
+            // This read adds a conflict range. Otherwise the octets of a concurrent delivery could remain in
+            // the domain's usage.
             let usage = tx.get(&keys::usage_octets(account)).await?;
             let octets =
                 usage.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));

@@ -1,4 +1,4 @@
-//! Returns the rights of users, and changes the access control lists that grant them.
+//! Looks up the rights of users, and changes the access control lists that grant them.
 
 use std::collections::HashSet;
 
@@ -17,9 +17,9 @@ use crate::{Error, Result};
 /// An access control list with the name of its mailbox. A list without a name applies to the whole account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailboxAcl {
-    /// Name of the mailbox.
+    /// Name of the mailbox; `None` for the list of the whole account.
     pub mailbox: Option<MailboxName>,
-    /// The list.
+    /// The access control list.
     pub acl: Acl,
 }
 
@@ -52,7 +52,7 @@ impl MailStore {
         Ok(value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes))
     }
 
-    /// Returns a future that completes when the result of [`Self::acl_revision`] has changed, or may have.
+    /// Returns a watch that completes once the result of [`Self::acl_revision`] may have changed.
     pub async fn watch_acls(&self, account: AccountId) -> Result<Watch> {
         self.inner.db.begin().watch(&keys::acl_revision(account)).await
     }

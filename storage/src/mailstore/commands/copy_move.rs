@@ -62,7 +62,7 @@ impl MailStore {
     }
 
     /// Like [`Self::copy`], but the target mailbox may belong to another account. Also fails with `TooLarge`
-    /// if too much is copied at once to an account of another domain.
+    /// if a copy to another domain needs too much memory for re-encrypting the bodies.
     pub async fn copy_to(&self, from: MailboxKey, to: CopyTarget, uids: &UidSet) -> Result<CopyUid> {
         let last = self.status(from.account, from.mailbox).await?.uid_next - 1;
         let pick = MessageCursor::new(from, uids, last);

@@ -34,7 +34,7 @@ impl MailStore {
             let (batch, rest) = self.reseal_batch(next, to).await?;
             held += batch.iter().map(|one| one.message.held_octets()).sum::<usize>();
             if held > RESEALED_COPY_OCTETS {
-                return Err(Error::TooLarge("too much for one copy to another domain".into()));
+                return Err(Error::TooLarge("too much data for one copy to another domain".into()));
             }
             resealed.extend(batch);
             pick = rest;

@@ -27,7 +27,7 @@ use crate::{Error, Result};
 pub struct DeletedMail {
     /// Id of the mailbox.
     pub mailbox: MailboxId,
-    /// Its name. For a deleted mailbox, the name that it had last.
+    /// Its name. For a deleted mailbox, its last name.
     pub name: MailboxName,
     /// Its UIDVALIDITY.
     pub uid_validity: u32,
@@ -49,8 +49,8 @@ pub struct DeletedMessage {
 }
 
 impl MailStore {
-    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox appears once a
-    /// deferred task has emptied it. `NotFound` if there is no such account.
+    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox appears
+    /// once a deferred task has emptied it. `NotFound` if there is no such account.
     pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
         read_account(&mut self.inner.db.begin(), account).await?;
         let mut counts = BTreeMap::<MailboxId, (u64, Timestamp)>::new();
@@ -155,7 +155,7 @@ impl MailStore {
         Ok(restored)
     }
 
-    /// Restores as many messages as fit into the transaction. Returns their number, and the last UID that was
+    /// Restores as many messages as fit into the transaction. Returns the count, and the last UID that was
     /// processed.
     async fn restore_batch(
         &self,
@@ -166,7 +166,7 @@ impl MailStore {
     ) -> Result<((u64, Uid), CommitDeltas)> {
         let domain = self.domain(tx, to.account).await?;
         let mut edit = MailboxEdit::begin(tx, to).await?;
-        // Read with a conflict, so that no purge drops the bodies before the commit.
+        // These reads add conflict ranges, so that no purge can drop the bodies before the commit.
         let wanted: Vec<_> = uids.iter().map(|uid| keys::expunged(from, uid.get())).collect();
         let mut found = Vec::new();
         for (uid, value) in uids.iter().zip(tx.get_many(&wanted, false).await?) {

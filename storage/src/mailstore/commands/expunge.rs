@@ -1,4 +1,5 @@
-//! EXPUNGE, and the expiry of old messages: removes messages in batches. Their records and bodies are retained for restore.
+//! EXPUNGE, and the expiry of old messages: removes messages in batches. Their records and bodies are
+//! retained, so that they can be restored.
 
 use crate::Result;
 use crate::kv::key::subspace;
@@ -25,8 +26,8 @@ enum Doomed {
 }
 
 impl MailStore {
-    /// Removes the messages that were added to a mailbox before `time`, by the wall clock. Returns their
-    /// number.
+    /// Removes the messages that were added to a mailbox before `time`, by the wall clock. Returns how many
+    /// were removed.
     pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: Timestamp) -> Result<usize> {
         let mailbox = MailboxKey { account, mailbox };
         // UID order is also the order of the save dates, so the first message is the oldest.

@@ -47,23 +47,23 @@ fn objects(bucket: &Bucket, cluster: BucketOwnerId) -> Arc<ObjectClient> {
 async fn reserved_bucket_accepts_only_its_cluster() {
     let bucket = bucket("mail");
     assert_eq!(bucket.owner().await.expect("answers"), None);
-    bucket.reserve(ONE.0).await.expect("free");
-    bucket.reserve(ONE.0).await.expect("reserved already");
+    bucket.reserve(ONE.0).await.expect("an unowned bucket can be reserved");
+    bucket.reserve(ONE.0).await.expect("reserving again succeeds");
     assert_eq!(bucket.owner().await.expect("answers"), Some(ONE.0));
     assert!(matches!(bucket.reserve(OTHER.0).await, Err(Error::Invalid(_))));
-    objects(&bucket, ONE).check().await.expect("its cluster");
+    objects(&bucket, ONE).check().await.expect("the owning cluster is accepted");
     bucket.store.put(&Path::from("mail/cluster"), "x".into()).await.expect("written");
-    assert!(matches!(bucket.owner().await, Err(Error::Invalid(_))), "no marker");
+    assert!(matches!(bucket.owner().await, Err(Error::Invalid(_))), "the object is not a valid marker");
 }
 
 #[tokio::test]
 async fn bucket_accepts_only_one_cluster() {
     let bucket = bucket("");
-    let report = objects(&bucket, ONE).check().await.expect("fit").expect("a service");
+    let report = objects(&bucket, ONE).check().await.expect("passes").expect("a report");
     assert_eq!(report.conditional_put, ConditionalPut::Honoured);
-    assert_eq!(objects(&bucket, ONE).check().await.expect("still fit"), Some(report));
+    assert_eq!(objects(&bucket, ONE).check().await.expect("passes again"), Some(report));
     let foreign = objects(&bucket, OTHER);
-    let refused = foreign.check().await.expect_err("another's").to_string();
+    let refused = foreign.check().await.expect_err("owned by another cluster").to_string();
     assert!(refused.contains("belongs to another cluster: 0101"), "{refused}");
     for outcome in [foreign.put(NAME, "x".into()).await, foreign.get(NAME, 0..1).await.map(drop)] {
         assert!(matches!(outcome, Err(Error::Unavailable(_))), "{outcome:?}");
@@ -78,11 +78,11 @@ async fn repaired_bucket_is_accepted() {
     let bucket = bucket("");
     bucket.store.put(&Path::from("cluster"), "something else".into()).await.expect("written");
     let objects = objects(&bucket, ONE);
-    let refused = objects.check().await.expect_err("no mark").to_string();
+    let refused = objects.check().await.expect_err("invalid marker").to_string();
     assert!(refused.contains("that is not an ownership marker"), "{refused}");
     bucket.store.delete(&Path::from("cluster")).await.expect("deleted");
     objects.check().await.expect("accepts the bucket without the foreign object");
-    objects.put(NAME, "x".into()).await.expect("taken");
+    objects.put(NAME, "x".into()).await.expect("written");
 }
 
 #[tokio::test]
@@ -98,7 +98,7 @@ async fn cluster_rejects_other_body_folder() {
     };
     objects(&own, ONE).put(NAME, "x".into()).await.expect("writes the ownership marker first");
     placed(&own).check().await.expect("the folder has the ownership marker");
-    let refused = placed(&other).check().await.expect_err("no mark").to_string();
+    let refused = placed(&other).check().await.expect_err("no marker").to_string();
     assert!(refused.contains("the folder /not-mounted is not where this cluster keeps bodies"), "{refused}");
     assert!(matches!(placed(&other).put(NAME, "x".into()).await, Err(Error::Unavailable(_))));
     let listed: Vec<_> = other.store.list(None).try_collect().await.expect("lists");
@@ -157,7 +157,7 @@ async fn false_not_found_reply_counts_as_unavailable() {
     }
     assert!(objects.is_away());
     is_missing(false);
-    assert_eq!(objects.bucket.store.get(&NAME.path()).await.expect("is there").meta.size, 1);
+    assert_eq!(objects.bucket.store.get(&NAME.path()).await.expect("exists").meta.size, 1);
     objects.delete(NAME).await.expect("deleted");
 }
 
@@ -170,7 +170,7 @@ async fn reads_continue_while_service_rejects_writes() {
     for _ in 0..3 {
         assert!(matches!(objects.put(NAME, "y".into()).await, Err(Error::Unavailable(_))));
         assert_eq!(objects.get(NAME, 0..1).await.expect("read"), "x");
-        assert!(!objects.allows_write(), "a successful read does not end the pause for writes");
+        assert!(!objects.allows_write(), "a successful read does not close the write circuit");
     }
     switch.away.store(false, Ordering::SeqCst);
     objects.put(NAME, "y".into()).await.expect("written");
@@ -188,8 +188,8 @@ async fn prefixes_separate_clusters_in_one_bucket() {
     let listed: Vec<_> = one_objects.list("bodies").try_collect().await.expect("lists");
     assert_eq!(listed, [(NAME.path(), 2)]);
     other_objects.delete(NAME).await.expect("deleted");
-    assert_eq!(one_objects.size(NAME).await.expect("asked"), Some(2));
-    assert_eq!(other_objects.size(NAME).await.expect("asked"), None);
+    assert_eq!(one_objects.size(NAME).await.expect("reads"), Some(2));
+    assert_eq!(other_objects.size(NAME).await.expect("reads"), None);
 }
 
 /// Reading across a small gap is cheaper than a second request. Reading across a large gap is not.
@@ -287,11 +287,11 @@ fn bucket_configuration_error_names_setting() {
         let said = Bucket::connect(&config).err().expect("refused").to_string();
         assert!(said.contains(what), "{said}");
     }
-    assert_eq!(Bucket::connect(&s3()).expect("right").name(), "S3 bucket \"mail\"");
+    assert_eq!(Bucket::connect(&s3()).expect("valid").name(), "S3 bucket \"mail\"");
     let azure = BucketConfig { account: Some("a".into()), ..config(BucketKind::Azure) };
-    assert_eq!(Bucket::connect(&azure).expect("right").name(), "Azure bucket \"mail\"");
+    assert_eq!(Bucket::connect(&azure).expect("valid").name(), "Azure bucket \"mail\"");
     assert_eq!(
-        Bucket::connect(&config(BucketKind::Gcs)).expect("right").name(),
+        Bucket::connect(&config(BucketKind::Gcs)).expect("valid").name(),
         "Google Cloud Storage bucket \"mail\""
     );
 }

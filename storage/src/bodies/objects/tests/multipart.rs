@@ -26,12 +26,12 @@ async fn multipart_upload_completes_or_leaves_nothing() {
         let sent = parts.send(part.into()).await.expect("sent");
         parts.sent(sent);
     }
-    assert_eq!(objects.size(NAME).await.expect("asked"), None);
+    assert_eq!(objects.size(NAME).await.expect("reads"), None);
     parts.complete().await.expect("completed");
     assert_eq!(objects.get(NAME, 1..5).await.expect("read"), "bcde");
     parts.complete().await.expect("succeeds again, as after a lost response");
     let given_up = objects.begin_parts(NAME).await.expect("begun");
-    let id = given_up.id().expect("a service's").to_owned();
+    let id = given_up.id().expect("a remote upload has an id").to_owned();
     drop(given_up);
     objects.abort_parts(NAME, &id).await.expect("aborted");
 }
@@ -89,7 +89,7 @@ const TIMEOUT: Duration = Duration::from_millis(50);
 fn slow_service() -> (Arc<SlowService>, Arc<ObjectClient>) {
     let service = Arc::<SlowService>::default();
     let mut bucket: Bucket = bucket("");
-    let remote = bucket.remote.as_mut().expect("a service");
+    let remote = bucket.remote.as_mut().expect("a remote bucket");
     (remote.multipart, remote.timeout) = (service.clone(), TIMEOUT);
     (service, objects(&bucket, ONE))
 }

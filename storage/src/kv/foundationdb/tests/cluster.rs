@@ -14,7 +14,7 @@ pub(super) struct Cluster {
 
 /// Path of the test double's library, which Cargo builds next to the test.
 fn library() -> PathBuf {
-    let program = std::env::current_exe().expect("the test's own name");
+    let program = std::env::current_exe().expect("path of the test executable");
     let name = format!("{}sterna_fdb_double{}", std::env::consts::DLL_PREFIX, std::env::consts::DLL_SUFFIX);
     program.with_file_name(name)
 }
