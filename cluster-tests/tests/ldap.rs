@@ -1,7 +1,11 @@
 //! Passwords that an LDAP directory checks, with OpenLDAP's server.
 
+use std::process::Command;
+
+use serde_json::{Value, json};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
 /// The hash of `outer word`, as Dovecot stores it.
@@ -70,4 +74,25 @@ fn ldap_user_is_found_by_search() {
     let server = start_searching(&ldap, "");
     assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"));
     assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
+}
+
+#[test]
+fn ldap_user_cannot_set_local_password() {
+    let ldap = OpenLdap::start(&address("ann"), "ldap word");
+    let server = start_searching(&ldap, "");
+    let cookies = ldap.authority().with_file_name("cookies");
+    let call = |method: &str, path: &str, csrf_token: &str, body: Value| -> Value {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--request", method, "--json", &body.to_string()]);
+        curl.arg("--cookie").arg(&cookies).arg("--cookie-jar").arg(&cookies);
+        curl.args(["--header", &format!("X-CSRF-Token: {csrf_token}")]);
+        curl.arg(format!("http://127.0.0.1:{}/v1{path}", server.port(Service::Http)));
+        serde_json::from_str(&run(&mut curl).succeeded().stdout).expect("a JSON response")
+    };
+    let session = call("POST", "/session", "", json!({ "login": address("ann"), "password": "ldap word" }));
+    let csrf_token = session["csrf_token"].as_str().expect("the login succeeds");
+    let change = json!({ "current": "ldap word", "new": "a password of my own" });
+    let refusal = call("PUT", &format!("/accounts/{}/password", address("ann")), csrf_token, change);
+    assert!(refusal["error"]["message"].to_string().contains("does not store the password"), "{refusal}");
+    assert!(log_in(&server, "ann", "a password of my own").contains("AUTHENTICATIONFAILED"));
 }

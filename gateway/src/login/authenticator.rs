@@ -212,6 +212,11 @@ impl Authenticator {
         }
     }
 
+    /// Returns whether LDAP or SQL checks the password of this account.
+    pub fn has_external_password(&self, account: &Account) -> bool {
+        account.password_hash.is_none() && self.shared.external.serves(account.address.domain())
+    }
+
     /// Works like [`Authenticator::verify_own_password`], but also accepts app passwords. App passwords work
     /// even while the account is locked.
     pub async fn verify(

@@ -28,6 +28,12 @@ impl ExternalDirectories {
         self.ldap.is_empty() && self.sql.is_empty()
     }
 
+    /// Returns whether a directory checks passwords for this domain.
+    pub(super) fn serves(&self, domain: &DomainName) -> bool {
+        let ldap = self.ldap.iter().map(LdapDirectory::domains);
+        ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
+    }
+
     /// Returns whether the password is correct. Returns `None` if the password was not accepted and no hash
     /// was verified here, as after a failed LDAP bind.
     pub(super) async fn check(
@@ -37,7 +43,7 @@ impl ExternalDirectories {
         pool: &PasswordPool,
         priority: CheckPriority,
     ) -> Result<Option<bool>, PasswordError> {
-        let serves = |domains: &[DomainName]| domains.is_empty() || domains.contains(address.domain());
+        let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
             match ldap.check(address, password).await? {
                 LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
@@ -64,6 +70,11 @@ impl ExternalDirectories {
         }
         Ok(Some(false))
     }
+}
+
+/// An empty list of domains includes all domains.
+fn includes(domains: &[DomainName], domain: &DomainName) -> bool {
+    domains.is_empty() || domains.contains(domain)
 }
 
 /// Returns whether the value stands for "no password", as in `shadow(5)`.

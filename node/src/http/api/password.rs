@@ -16,12 +16,12 @@ use crate::http::session::password_mark;
 use crate::http::state::Context;
 use crate::http::types::{Empty, PasswordChange, WithPropagation};
 
-const NO_LOCAL_PASSWORD: &str = "this server does not store the password of this account: \
+const EXTERNAL_PASSWORD: &str = "this server does not store the password of this account: \
     change it in your organization's directory, or ask an administrator";
 
 /// Changes the password of an account after checking the current one. Ends all other sessions of the account.
-/// Refuses an account without a password in Sterna. A new password would override the one in LDAP or SQL, and
-/// would keep working after the user is disabled there.
+/// Refuses an account that has its password in LDAP or SQL. A new password would override that one, and would
+/// keep working after the user is disabled in the directory.
 pub(in crate::http) async fn change(
     admin: Context,
     caller: Caller,
@@ -31,8 +31,8 @@ pub(in crate::http) async fn change(
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let PasswordChange { current, new } = given.0;
     let account = load_or_404(&admin, &address.0).await?;
-    if account.password_hash.is_none() {
-        return Err(ApiError::forbidden(NO_LOCAL_PASSWORD));
+    if admin.authenticator.has_external_password(&account) {
+        return Err(ApiError::forbidden(EXTERNAL_PASSWORD));
     }
     let login = account.address.to_string();
     let verified =
@@ -45,8 +45,8 @@ pub(in crate::http) async fn change(
     let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
         // An administrator may have removed the password since the check above.
-        if account.password_hash.is_none() {
-            return Err(Error::Invalid(NO_LOCAL_PASSWORD.into()));
+        if admin.authenticator.has_external_password(account) {
+            return Err(Error::Invalid(EXTERNAL_PASSWORD.into()));
         }
         account.password_hash = Some(stored.hash.clone());
         account.scram.extend(stored.scram.clone());

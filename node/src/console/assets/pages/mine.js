@@ -32,8 +32,8 @@ export async function show({ session }) {
   ];
 }
 
-function password({ address, has_password }) {
-  if (!has_password) {
+function password({ address, has_password, temporary_password_expires }) {
+  if (!has_password && !temporary_password_expires) {
     const text = t('This server does not store your password. Change it in the directory of your organization, or ask an administrator.');
     return card(t('Password'), h('p', { class: 'body muted' }, text));
   }
