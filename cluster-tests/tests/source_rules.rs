@@ -87,9 +87,8 @@ fn gateway_does_not_depend_on_node() {
 
 #[test]
 fn unsafe_code_is_limited_to_ffi_packages() {
-    let manifest = |package: &str| {
-        fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a Cargo.toml")
-    };
+    let manifest =
+        |package: &str| fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a Cargo.toml");
     let may: Vec<_> =
         PACKAGES.into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
     assert_eq!(may, ["storage/fdb-client", "cluster-tests/fdb-double"], "only these may use `unsafe`");

@@ -131,9 +131,6 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
             };
             Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader, hash_attribute })
         }
-        _ => {
-            Err("set user, or search_base and search_filter, to locate users in the LDAP directory"
-                .into())
-        }
+        _ => Err("set user, or search_base and search_filter, to locate users in the LDAP directory".into()),
     }
 }

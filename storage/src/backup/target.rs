@@ -192,9 +192,7 @@ impl BackupTarget {
         let content = self.read(&path).await?;
         match self.key.id(&content) == id {
             true => Ok(content),
-            false => {
-                Err(Error::Corrupt(format!("object {path} does not match the hash in its name").into()))
-            }
+            false => Err(Error::Corrupt(format!("object {path} does not match the hash in its name").into())),
         }
     }
 

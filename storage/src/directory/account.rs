@@ -304,9 +304,7 @@ fn taken(address: &Address) -> Error {
 pub fn check_display_name(name: &str) -> Result<()> {
     let most = limits::ACCOUNT_NAME_OCTETS;
     match name.len() > most || name.chars().any(char::is_control) {
-        true => {
-            Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into()))
-        }
+        true => Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into())),
         false => Ok(()),
     }
 }

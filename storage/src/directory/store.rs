@@ -77,7 +77,8 @@ impl Directory {
     /// read the local replica. `Unavailable` if there is no readable replica.
     pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
         let replica = database.local_replica();
-        let replica = replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
+        let replica =
+            replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
         let (cache, seen) = (Cache::new(), change_log::stamp(replica.get(&keys::latest()).await?));
         cache.mark_never_synced();
         Ok(Self::start(database, config, cache, seen))

@@ -50,9 +50,8 @@ fn restrictions(new: &NewAppPasswordView, created: Timestamp) -> ApiResult<Restr
         return Err(ApiError::invalid("protocols: name at least one").in_field("protocols"));
     }
     if new.days.is_some_and(|days| !(1..=limits::APP_PASSWORD_MAX_DAYS).contains(&days)) {
-        return Err(
-            ApiError::invalid(format!("days must be 1 to {}", limits::APP_PASSWORD_MAX_DAYS)).in_field("days")
-        );
+        return Err(ApiError::invalid(format!("days must be 1 to {}", limits::APP_PASSWORD_MAX_DAYS))
+            .in_field("days"));
     }
     let named = new.protocols.as_deref().unwrap_or_default();
     let protocols = Protocol::ALL.into_iter().filter(|protocol| named.contains(protocol));

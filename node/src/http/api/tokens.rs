@@ -54,9 +54,7 @@ pub(in crate::http) async fn create(
     let ((token, id), created) = (generate(account.id), Timestamp::now());
     let new = ApiToken { id, name, created, expires: created.plus(DAY * days), is_read_only, domains };
     if !new.restrict(admin.directory.admin_role(account.id).await?).is_any() {
-        return Err(ApiError::invalid(
-            "the token would have no rights: give the account a role first",
-        ));
+        return Err(ApiError::invalid("the token would have no rights: give the account a role first"));
     }
     admin.directory.put_api_token(account.id, &new).await?;
     tracing::info!(account = %account.address, name = new.name, "API token created");

@@ -48,8 +48,7 @@ async fn account_is_created_after_its_mailboxes() {
     };
     let ann = directory.create_account(new.clone(), first).await.expect("created");
     assert_eq!(*made.lock(), [(ann.id, ann.domain)]);
-    let again =
-        directory.create_account(new, async |_, _| panic!("mailboxes created for an address in use"));
+    let again = directory.create_account(new, async |_, _| panic!("mailboxes created for an address in use"));
     assert!(matches!(again.await, Err(Error::Exists(_))));
 }
 
