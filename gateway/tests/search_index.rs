@@ -274,3 +274,26 @@ async fn index_finds_what_direct_search_finds() {
     mailbox.store.run_due_tasks(later).await.expect("runs");
     assert!(mailbox.store.index_parts(mailbox.mailbox).await.expect("reads").is_empty());
 }
+
+#[tokio::test]
+async fn postponed_mailbox_gets_its_documents_indexed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let test = TestMailbox::create(folder.path()).await;
+    let message: &[u8] = b"MIME-Version: 1.0\r\nContent-Type: application/pdf\r\n\r\n%PDF-1.4\r\n";
+    let summary = Summary::from_message(message).encode().expect("short");
+    let body = test.bodies.write(DomainId(1), message).await.expect("stages").into();
+    let (flags, internal_date) = (Flags::default(), Timestamp::now());
+    let new = NewMessage { body, local_header: Bytes::new(), summary, flags, internal_date };
+    test.store.append(ACCOUNT, test.mailbox.mailbox, vec![new], Quota::default()).await.expect("commits");
+    test.store.rebuild_index(Some(ACCOUNT)).await.expect("commits");
+    for due in test.store.due_for_indexing(9, true).await.expect("reads") {
+        assert_eq!(due.reason, IndexReason::Documents);
+        test.store.postpone_indexing(&due).await.expect("commits");
+    }
+    test.db.advance_clock(Duration::from_secs(24 * 60 * 60)).await.expect("commits");
+    let indexer = Indexer::new(test.store.clone(), None);
+    for due in test.store.due_for_indexing(9, true).await.expect("reads") {
+        indexer.index_mailbox(due.mailbox, due.reason).await.expect("indexes");
+    }
+    assert_eq!(test.indexed().await, 1);
+}

@@ -150,8 +150,9 @@ impl Indexer {
             let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
+            // A postponed mailbox comes back as `ExpungedText`, even if it was due for its documents.
             let is_due = first.len() == least
-                || reason == IndexReason::Documents && self.have_documents(mailbox, &first).await?;
+                || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
             if is_due {
                 self.index_gap(mailbox, gap).await?;
             }

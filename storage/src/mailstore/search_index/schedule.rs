@@ -34,7 +34,8 @@ pub struct DueMailbox {
 pub enum IndexReason {
     /// Enough messages were added.
     NewMessages,
-    /// The text of expunged messages must be removed from the index.
+    /// The text of expunged messages must be removed from the index, or indexing was postponed. The mailbox
+    /// may also contain documents that are not indexed.
     ExpungedText,
     /// The mailbox may contain documents that are not indexed. It is due even if it has only a few new
     /// messages.
@@ -119,7 +120,8 @@ impl MailStore {
         finish.await
     }
 
-    /// Postpones the indexing of a mailbox to the next day.
+    /// Postpones the indexing of a mailbox to the next day. Its reason becomes
+    /// [`IndexReason::ExpungedText`].
     pub async fn postpone_indexing(&self, due: &DueMailbox) -> Result<()> {
         let postpone = self.inner.db.run_idempotent(async |tx| {
             let tomorrow = tx.now().await?.day() + 1;
