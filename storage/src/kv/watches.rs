@@ -16,9 +16,16 @@ use crate::{Error, Result, limits};
 
 #[derive(Default)]
 pub(crate) struct WatchRegistry {
-    keys: Mutex<HashMap<Bytes, Arc<Notify>>>,
+    keys: Mutex<HashMap<Bytes, WatchedKey>>,
     // Number of times that `wake_all` has been called.
     wakes: AtomicU64,
+}
+
+#[derive(Default)]
+struct WatchedKey {
+    changed: Arc<Notify>,
+    // Number of guards. The count of the `Arc` cannot replace it, because that falls outside the lock.
+    watchers: usize,
 }
 
 /// Registration of one watcher, removed when dropped.
@@ -37,15 +44,17 @@ impl WatchRegistry {
         if keys.len() >= limits::WATCHED_KEYS && !keys.contains_key(&key) {
             return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
         }
-        let changed = keys.entry(key.clone()).or_default().clone();
+        let watched = keys.entry(key.clone()).or_default();
+        watched.watchers += 1;
+        let changed = watched.changed.clone();
         Ok(WatchGuard { watches: self.clone(), key, changed, wakes: self.wakes.load(Ordering::SeqCst) })
     }
 
     /// Wakes the watchers of a key.
     pub(crate) fn key_changed(&self, key: &[u8]) {
         let keys = self.keys.lock();
-        if let Some(changed) = keys.get(key) {
-            changed.notify_waiters();
+        if let Some(watched) = keys.get(key) {
+            watched.changed.notify_waiters();
         }
     }
 
@@ -55,7 +64,9 @@ impl WatchRegistry {
             return self.key_changed(key);
         }
         let keys = self.keys.lock();
-        keys.iter().filter(|(key, _)| range.contains(key)).for_each(|(_, changed)| changed.notify_waiters());
+        keys.iter()
+            .filter(|(key, _)| range.contains(key))
+            .for_each(|(_, watched)| watched.changed.notify_waiters());
     }
 
     /// Wakes the watchers of all keys that a write batch changed.
@@ -83,7 +94,7 @@ impl WatchRegistry {
     /// engine closes or its state was replaced.
     pub(crate) fn wake_all(&self) {
         self.wakes.fetch_add(1, Ordering::SeqCst);
-        self.keys.lock().values().for_each(|changed| changed.notify_waiters());
+        self.keys.lock().values().for_each(|watched| watched.changed.notify_waiters());
     }
 }
 
@@ -102,8 +113,9 @@ impl WatchGuard {
 impl Drop for WatchGuard {
     fn drop(&mut self) {
         let mut keys = self.watches.keys.lock();
-        // If only this guard and the registry hold the `Notify`, the key has no other watcher.
-        if Arc::strong_count(&self.changed) <= 2 {
+        let Some(watched) = keys.get_mut(&self.key) else { return };
+        watched.watchers -= 1;
+        if watched.watchers == 0 {
             keys.remove(&self.key);
         }
     }
@@ -149,5 +161,18 @@ mod tests {
         drop(held);
         assert!(watches.is_empty());
         register(limits::WATCHED_KEYS).expect("dropped watches no longer count");
+    }
+
+    #[test]
+    fn overlapping_drops_leave_no_watched_key() {
+        let watches = Arc::new(WatchRegistry::default());
+        let register = || watches.register(Bytes::from_static(b"key")).expect("fits");
+        let (first, second) = (register(), register());
+        // Simulates a thread that has run `drop` but has not yet released the guard's fields.
+        let _unreleased = first.changed.clone();
+        drop(first);
+        assert!(!watches.is_empty());
+        drop(second);
+        assert!(watches.is_empty());
     }
 }
