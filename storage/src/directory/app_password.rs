@@ -77,7 +77,8 @@ pub(super) struct AppPasswordRecord {
 }
 
 impl AppPasswordRecord {
-    fn scram_keys(&mut self) -> &mut Option<ScramKeys> {
+    /// Returns the field that holds this password's SCRAM keys.
+    pub(super) fn scram_keys(&mut self) -> &mut Option<ScramKeys> {
         let is_restricted = !self.protocols.is_empty() || self.expires.is_some();
         if is_restricted { &mut self.restricted_scram } else { &mut self.scram }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::account::{check, check_exists, claim_address};
-use super::app_password::{AppPassword, AppPasswordRecord};
+use super::app_password::AppPasswordRecord;
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::group::{AddressGroup, contains};
@@ -158,8 +158,9 @@ async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) ->
 async fn drop_scram_keys(tx: &mut Transaction, account: &mut Account) -> Result<()> {
     account.scram.clear();
     for (key, value) in tx.range(keys::app_passwords(account.id), RangeOptions::default()).collect().await? {
-        let password = AppPassword { scram: None, ..AppPasswordRecord::decode(&value)?.into() };
-        tx.set(key, encode_bounded(&AppPasswordRecord::from(&password))?);
+        let mut record = AppPasswordRecord::decode(&value)?;
+        *record.scram_keys() = None;
+        tx.set(key, encode_bounded(&record)?);
     }
     Ok(())
 }

@@ -1,10 +1,11 @@
-//! Tests that renaming an account updates the groups that contain it.
+//! Tests that renaming an account updates its app passwords and the groups that contain it.
 
 use super::fixture::*;
 use crate::Error;
 use crate::directory::group::set_members;
-use crate::directory::{MemberToken, NewGroup};
+use crate::directory::{AppPassword, MemberToken, NewGroup, Restrictions};
 use crate::limits::GROUP_MEMBERS;
+use crate::types::Timestamp;
 
 /// Creates Ann's account, and a group with one member.
 async fn with_member(member: &str) -> Directory {
@@ -64,4 +65,19 @@ async fn interrupted_rename_is_finished_once() {
     directory.rename_account(&anna, &ann).await.expect("renamed back");
     assert_eq!(members(&directory).await, [ann]);
     assert_eq!(directory.existing_group(&dev).await.expect("exists").members, 1);
+}
+
+#[tokio::test]
+async fn expired_password_ends_sessions_once_despite_rename() {
+    let directory = two_domains().await;
+    let (ann, anna) = (account(&directory, "ann@a.example").await, address("anna@a.example"));
+    let (name, created) = ("Phone".to_owned(), Timestamp::from_millis(1));
+    let restrictions = Restrictions { protocols: Vec::new(), expires: Some(created) };
+    let password = AppPassword { id: [1; 16], name, created, last_used: None, scram: None, restrictions };
+    directory.put_app_password(ann.id, &password).await.expect("stored");
+    directory.end_sessions_of_expired_app_passwords(created).await.expect("works");
+    let renamed = directory.rename_account(&ann.address, &anna).await.expect("renamed");
+    directory.end_sessions_of_expired_app_passwords(created).await.expect("works");
+    let later = directory.account_by_address(&anna).await.expect("reads").expect("exists");
+    assert_eq!(later.session_epoch, renamed.session_epoch);
 }
