@@ -27,7 +27,13 @@ fn context(id: DomainId) -> Vec<u8> {
 
 impl Shared {
     /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
-    pub(super) fn encode_domain(&self, tx: &Transaction, domain: &Domain) -> Result<Bytes> {
+    /// `replaced` is the stored value that the record replaces.
+    pub(super) fn encode_domain(
+        &self,
+        tx: &Transaction,
+        domain: &Domain,
+        replaced: Option<&[u8]>,
+    ) -> Result<Bytes> {
         if domain.relay.is_some() && !tx.may_write(DataFormat::RELAY_DOMAINS) {
             return Err(not_yet());
         }
@@ -35,6 +41,9 @@ impl Shared {
             return Err(Error::Invalid("second factors need all nodes to run this release".into()));
         }
         let mut record = DomainRecord::from(domain);
+        if let Some(replaced) = replaced {
+            record.keep_unknown_rules(DomainRecord::decode(replaced)?);
+        }
         if let Some(cluster_key) = self.cluster_key.get().filter(|_| tx.may_write(DataFormat::DKIM_ENCRYPTED))
         {
             for key in record.private_keys() {

@@ -65,7 +65,7 @@ impl Directory {
         let id = domain.id;
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
-            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain)?);
+            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
             let mut touched = vec![CacheKey::Name(domain.name.clone()), CacheKey::Domain(id)];
             let mut settings = settings_in(tx).await?;
             if settings.default_domain.is_none() {
@@ -94,7 +94,7 @@ impl Directory {
             update(&mut domain)?;
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
             check(&domain)?;
-            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain)?);
+            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
             change_log::append(tx, vec![CacheKey::Domain(id)]).await
         })
         .await?;

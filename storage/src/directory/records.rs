@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::mail_rule::MailRule;
 use super::model::{
     Account, Alias, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy, DomainRelay, FailureAction,
     ListedAction, MailGroup, ScramKeys, Settings, StsMode, TemporaryPassword,
@@ -81,10 +82,23 @@ impl DomainRecord {
         self.enabled
     }
 
+    /// Takes the rules of `stored`, including those that only a later release can parse, unless the rules
+    /// that this release can parse were changed.
+    pub(super) fn keep_unknown_rules(&mut self, stored: Self) {
+        if parse_rules(&self.rules) == parse_rules(&stored.rules) {
+            self.rules = stored.rules;
+        }
+    }
+
     /// Returns the private keys as they are stored.
     pub(super) fn private_keys(&mut self) -> impl Iterator<Item = &mut Vec<u8>> {
         self.dkim.iter_mut().map(|key| &mut key.private_key)
     }
+}
+
+/// Parses stored rules, and skips those that this release cannot parse.
+fn parse_rules(rules: &[String]) -> Vec<MailRule> {
+    rules.iter().filter_map(|rule| rule.parse().ok()).collect()
 }
 
 impl From<&Domain> for DomainRecord {
@@ -149,7 +163,7 @@ impl From<DomainRecord> for Domain {
             needs_second_factor: record.needs_second_factor,
             trash_days: record.trash_days,
             journal: record.journal,
-            rules: record.rules.iter().filter_map(|rule| rule.parse().ok()).collect(),
+            rules: parse_rules(&record.rules),
             personal_aliases: record.personal_aliases,
         }
     }
@@ -322,5 +336,39 @@ impl From<&Settings> for SettingsRecord {
 impl From<SettingsRecord> for Settings {
     fn from(record: SettingsRecord) -> Self {
         Self { default_domain: record.default_domain.map(DomainId), postmaster: record.postmaster }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{Directory, NewDomain, keys};
+    use crate::kv::{Database, MemoryEngine};
+
+    #[tokio::test]
+    async fn domain_update_keeps_rules_of_later_releases() {
+        let database = Database::new(MemoryEngine::new());
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        let new = NewDomain::named("a.example".parse().expect("a name"));
+        let domain = directory.create_domain(new).await.expect("created");
+        let (key, rules) = (keys::domain(domain.id), ["future rule", "junk header x"].map(String::from));
+        let record = DomainRecord { rules: rules.to_vec(), ..DomainRecord::from(&*domain) };
+        let write = database.run(async |tx| {
+            tx.set(key.clone(), record.encode());
+            Ok(())
+        });
+        write.await.expect("written");
+        let stored_rules = async || {
+            let value = database.begin().get(&key).await.expect("reads").expect("exists");
+            DomainRecord::decode(&value).expect("decodes").rules
+        };
+        directory.update_domain(&domain.name, |_| Ok(())).await.expect("updated");
+        assert_eq!(stored_rules().await, rules);
+        let clear = |domain: &mut Domain| {
+            domain.rules.clear();
+            Ok(())
+        };
+        directory.update_domain(&domain.name, clear).await.expect("updated");
+        assert!(stored_rules().await.is_empty());
     }
 }
