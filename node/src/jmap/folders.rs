@@ -104,6 +104,7 @@ impl Folder {
 
 #[cfg(test)]
 mod tests {
+    use super::super::state::MailboxState;
     use super::*;
 
     fn folders(names: &[(&str, Option<SpecialUse>)]) -> Folders {
@@ -132,5 +133,14 @@ mod tests {
             ("Sent", None, None),
         ];
         assert_eq!(seen, expected);
+    }
+
+    #[test]
+    fn draft_flag_changes_mailbox_state() {
+        let mut folders = folders(&[("INBOX", None)]);
+        let before = MailboxState::of(&folders);
+        // Setting `$draft` changes `unreadEmails`, but no counter other than HIGHESTMODSEQ.
+        folders.list[0].counters.highest_modseq.0 += 1;
+        assert_ne!(MailboxState::of(&folders), before);
     }
 }

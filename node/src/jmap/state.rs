@@ -115,7 +115,8 @@ pub(super) struct HashedMailbox {
     pub(super) uid_validity: u32,
     /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
-    /// 24-bit hash of the numbers of all, unseen and deleted messages.
+    /// 24-bit hash of HIGHESTMODSEQ and of the numbers of all, unseen and deleted messages. The numbers alone
+    /// miss changes of `$draft` and of Threads.
     pub(super) counts: u32,
 }
 
@@ -133,8 +134,11 @@ impl MailboxState {
                 folder.mailbox.name, folder.role, folder.mailbox.subscribed
             )),
             counts: hash(format!(
-                "{} {} {}",
-                folder.counters.messages, folder.counters.unseen, folder.counters.deleted
+                "{} {} {} {}",
+                folder.counters.messages,
+                folder.counters.unseen,
+                folder.counters.deleted,
+                folder.counters.highest_modseq.0
             )),
         };
         let mut mailboxes: Vec<_> = folders.list.iter().map(hashed).collect();
