@@ -109,3 +109,18 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     mail::submit(&server, "ann", &[&team], "Subject: inside\r\n\r\nHello.\r\n");
     assert_eq!(mail::wait_for_messages(&server, "bob", 2).len(), 2);
 }
+
+#[test]
+fn restricted_group_checks_resender_instead_of_from() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let (list, ann, bob) = (address("dev"), address("ann"), address("bob"));
+    server.cli(&["group", "add", &list, "--list", "--owner", &ann, "--member", &ann]).succeeded();
+    for (resender, author, code) in [("bob", &ann, "550"), ("ann", &bob, "250")] {
+        let mut wire = mail::log_in_to_submit(&server, resender);
+        let resender = address(resender);
+        wire.ask(&format!("MAIL FROM:<{resender}>"), "250");
+        wire.ask(&format!("RCPT TO:<{list}>"), "250");
+        wire.ask("DATA", "354");
+        wire.ask(&format!("Resent-From: {resender}\r\nFrom: {author}\r\n\r\nHi\r\n."), code);
+    }
+}

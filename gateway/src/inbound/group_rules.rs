@@ -129,9 +129,12 @@ impl PendingMessage {
             return Ok(());
         }
         let section = &self.incoming.message[..header::length(&self.incoming.message)];
-        let from = authors::authors(section).from;
+        let authors = authors::authors(section);
+        // If submitted mail is resent, `check_header` has checked only Resent-From and Resent-Sender.
+        let is_resent = account.is_some() && !authors.resent.is_empty();
+        let checked = if is_resent { authors.resent } else { authors.from };
         let author = Author {
-            addresses: from.iter().filter_map(HeaderAddress::to_address).collect(),
+            addresses: checked.iter().filter_map(HeaderAddress::to_address).collect(),
             account,
             is_confirmed: is_trusted || self.judged.as_ref().is_some_and(|judged| judged.is_author_confirmed),
         };
