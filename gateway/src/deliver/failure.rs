@@ -45,13 +45,13 @@ impl RecipientFailure {
     /// Converts the failure to a permanent failure.
     #[must_use]
     pub fn into_permanent(self) -> Self {
-        Self { is_temporary: false, status: self.status.replacen('4', "5", 1), ..self }
+        Self { is_temporary: false, status: with_class('5', &self.status), ..self }
     }
 
     /// Converts the failure to a temporary failure.
     #[must_use]
     pub fn into_temporary(self) -> Self {
-        Self { is_temporary: true, status: self.status.replacen('5', "4", 1), ..self }
+        Self { is_temporary: true, status: with_class('4', &self.status), ..self }
     }
 }
 
@@ -66,9 +66,30 @@ impl From<&Error> for RecipientFailure {
     }
 }
 
+/// Replaces the class of an enhanced status code, and keeps its subject and detail (RFC 3463 §2).
+fn with_class(class: char, status: &str) -> String {
+    let rest = status.split_once('.').map_or("0.0", |(_, rest)| rest);
+    format!("{class}.{rest}")
+}
+
 /// Returns a server's reply, shortened for the DSN.
 pub fn reply_excerpt(reply: &PeerReply) -> String {
     let mut text = reply.to_string();
     text.truncate(text.floor_char_boundary(limits::REPLY_KEPT_OCTETS));
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn conversion_changes_only_the_status_class() {
+        let temporary = RecipientFailure::temporary("4.4.5", "", None);
+        let permanent = RecipientFailure::permanent("5.4.5", "", None);
+        for failure in [&temporary, &permanent] {
+            assert_eq!(failure.clone().into_temporary(), temporary);
+            assert_eq!(failure.clone().into_permanent(), permanent);
+        }
+    }
 }
