@@ -123,7 +123,7 @@ struct Evaluation<'a> {
     sender: String,
     /// Number of terms so far that caused DNS lookups, counted across all records.
     terms: usize,
-    /// Number of lookups so far that found no records.
+    /// Number of terms so far whose lookups found no records.
     void_lookups: usize,
 }
 
@@ -175,7 +175,9 @@ impl Evaluation<'_> {
             Mechanism::Address { domain: target, lengths } => {
                 self.count_term()?;
                 let target = self.target(target.as_ref(), domain).await;
-                self.has_address(&target, *lengths).await
+                let addresses = self.resolver.host_addresses(&target, client.is_ipv6()).await?;
+                self.count_if_void(addresses.is_empty())?;
+                Ok(addresses.into_iter().any(|address| lengths.match_addresses(address, client)))
             }
             Mechanism::Mx { domain: target, lengths } => {
                 self.count_term()?;
@@ -193,7 +195,7 @@ impl Evaluation<'_> {
                 let target = self.expand(target, domain).await;
                 // `exists` always looks up an A record, even if the client uses IPv6 (RFC 7208 §5.7).
                 let found = self.resolver.host_addresses(&target, false).await?;
-                self.count_if_void(&found)?;
+                self.count_if_void(found.is_empty())?;
                 Ok(!found.is_empty())
             }
         }
@@ -201,23 +203,21 @@ impl Evaluation<'_> {
 
     async fn matches_mx(&mut self, target: &str, lengths: PrefixLengths) -> Result<bool, Abort> {
         let hosts = self.resolver.mx_hosts(target).await?;
-        self.count_if_void(&hosts)?;
         if hosts.len() > limits::SPF_HOSTS {
             return Err(Abort::Permanent);
         }
+        let client = self.request.client;
+        let mut is_void = true;
         for host in hosts {
-            if self.has_address(&host, lengths).await? {
+            let addresses = self.resolver.host_addresses(&host, client.is_ipv6()).await?;
+            is_void &= addresses.is_empty();
+            if addresses.into_iter().any(|address| lengths.match_addresses(address, client)) {
                 return Ok(true);
             }
         }
+        // The limit on void lookups counts terms, not hosts (RFC 7208 §4.6.4).
+        self.count_if_void(is_void)?;
         Ok(false)
-    }
-
-    async fn has_address(&mut self, host: &str, lengths: PrefixLengths) -> Result<bool, Abort> {
-        let client = self.request.client;
-        let addresses = self.resolver.host_addresses(host, client.is_ipv6()).await?;
-        self.count_if_void(&addresses)?;
-        Ok(addresses.into_iter().any(|address| lengths.match_addresses(address, client)))
     }
 
     /// Returns the client's PTR names that resolve back to its address. Failed lookups are skipped
@@ -265,8 +265,8 @@ impl Evaluation<'_> {
         if self.terms > limits::SPF_TERMS { Err(Abort::Permanent) } else { Ok(()) }
     }
 
-    fn count_if_void<T>(&mut self, found: &[T]) -> Result<(), Abort> {
-        self.void_lookups += usize::from(found.is_empty());
+    fn count_if_void(&mut self, is_void: bool) -> Result<(), Abort> {
+        self.void_lookups += usize::from(is_void);
         if self.void_lookups > limits::SPF_VOID_LOOKUPS { Err(Abort::Permanent) } else { Ok(()) }
     }
 }

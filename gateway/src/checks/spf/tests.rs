@@ -66,3 +66,20 @@ async fn openspf_suite_passes() {
     }
     assert!(wrong.is_empty(), "{} of {count} fail:\n{}", wrong.len(), wrong.join("\n"));
 }
+
+#[tokio::test]
+async fn mx_term_counts_as_one_void_lookup() {
+    let mut names = TestNames::default();
+    names.add("two.test", "TXT", "v=spf1 mx:x.test mx:x.test ip6:2001:db8::1 -all");
+    names.add("three.test", "TXT", "v=spf1 mx:x.test mx:x.test mx:x.test ip6:2001:db8::1 -all");
+    for host in ["a.x.test", "b.x.test", "c.x.test"] {
+        names.add("x.test", "MX", host);
+        names.add(host, "A", "192.0.2.1");
+    }
+    let resolver = names.resolver().await;
+    let client = "2001:db8::1".parse().expect("an address");
+    for (domain, expected) in [("two.test", "pass"), ("three.test", "permerror")] {
+        let request = SpfRequest { client, helo_name: "mx.test", domain, local_part: "a" };
+        assert_eq!(check_host(&resolver, request).await.name(), expected, "{domain}");
+    }
+}
