@@ -227,12 +227,20 @@ impl State<'_> {
         self.add(Action::Notify(Notification { method, from, message, importance, id }))
     }
 
-    /// Replaces placeholders such as `$subject$` in the notification texts of old scripts.
+    /// Replaces placeholders such as `$subject$` in the notification texts of old scripts. Inserted text is
+    /// not searched for placeholders. The result has at most `SIEVE_STRING_OCTETS`.
     fn replace_marks(&self, message: &str) -> String {
         let field = |name| self.header.fields(name).first().map(|field| field.text()).unwrap_or_default();
-        let mut text = message.replace("$env-from$", self.facts.sender);
-        for (mark, name) in [("$from$", "from"), ("$subject$", "subject")] {
-            text = text.replace(mark, &field(name));
+        let (from, subject) = (field("from"), field("subject"));
+        let marks =
+            [("$env-from$", self.facts.sender), ("$from$", from.as_str()), ("$subject$", subject.as_str())];
+        let (mut text, mut rest) = (String::new(), message);
+        while !rest.is_empty() && text.len() < SIEVE_STRING_OCTETS {
+            let found = marks.iter().copied().find(|&(mark, _)| rest.starts_with(mark));
+            let character = &rest[..rest.chars().next().map_or(0, char::len_utf8)];
+            let (read, written) = found.unwrap_or((character, character));
+            text.push_str(written);
+            rest = &rest[read.len()..];
         }
         text.truncate(text.floor_char_boundary(SIEVE_STRING_OCTETS));
         text

@@ -181,6 +181,24 @@ fn folders_are_found_by_mailbox_id() {
 }
 
 #[test]
+fn notify_placeholders_are_replaced_once_within_limit() {
+    let case = Case::new("From: $subject$\r\nSubject: lunch at noon");
+    let notice = |text: &str| {
+        let script = format!(
+            r#"require "notify"; notify :method "mailto" :options ["a@x.example"] :message "{text}";"#
+        );
+        let outcome = case.outcome(&script).expect("runs");
+        let found = outcome.actions.into_iter().find_map(|action| match action {
+            Action::Notify(one) => one.message,
+            _ => None,
+        });
+        found.expect("a notification")
+    };
+    assert_eq!(notice("$from$ é $ $subject$"), "$subject$ é $ lunch at noon");
+    assert_eq!(notice(&"$subject$".repeat(1500)).len(), crate::limits::SIEVE_STRING_OCTETS);
+}
+
+#[test]
 fn old_scripts_notify_and_take_back() {
     let case = Case::new("From: Bob <bob@example.net>\r\nSubject: lunch");
     let script = r#"require ["notify"];
