@@ -208,9 +208,10 @@ fn compose(
         .iter()
         .map(|(address, recipient, action, is_hidden)| {
             let reported = dsn_recipient(address, recipient, *action, expiry);
+            let text = if *action == Action::Failed { FORWARD_FAILED } else { "" };
             match is_hidden {
                 // Omit the other server's reply, because it may reveal the forwarding target.
-                true => dsn::ReportedRecipient { remote_host: None, text: FORWARD_FAILED, ..reported },
+                true => dsn::ReportedRecipient { remote_host: None, text, ..reported },
                 false => reported,
             }
         })
@@ -268,5 +269,31 @@ fn report_envelope(
         sender_tls: about.sender_tls,
         // A DSN never causes another DSN (RFC 5321 §6.1).
         ..Envelope::new(None, recipients, about.body_domain, Origin::here(now))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage::types::DomainId;
+
+    use super::*;
+    use crate::deliver::envelope::{DeliveryTarget, Forward};
+
+    #[test]
+    fn relayed_forward_is_not_reported_as_failed() {
+        let now = Timestamp::from_secs(1);
+        let address = "b@target.test".parse().expect("valid");
+        let mut recipient = Recipient::new(address, DeliveryTarget::Remote, now);
+        let (host, reply) = ("mx.target.test".into(), "250 target.test".into());
+        recipient.state = RecipientState::Relayed { host, dsn: false, reply };
+        let sender = Some("a@away.test".parse().expect("valid"));
+        let mut envelope = Envelope::new(sender, vec![recipient], DomainId(1), Origin::here(now));
+        let address = "b@here.test".parse().expect("valid");
+        envelope.forwards.push(Forward { address, recipients: vec![0] });
+        let facts = ReportContext { host: "mx.here.test", now, schedule: &RetrySchedule::default() };
+        let message = Bytes::from_static(b"Subject: hello\r\n\r\n");
+        let composed = compose(&envelope, &[(0, Action::Relayed)], &message, &facts).expect("a DSN");
+        let text = String::from_utf8_lossy(&composed.octets);
+        assert!(!text.contains("forwarding failed") && !text.contains("target.test"), "{text}");
     }
 }
