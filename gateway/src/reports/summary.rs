@@ -68,13 +68,13 @@ pub async fn dmarc_sources(
                 continue;
             }
             let sum = sources.entry(row.source).or_insert_with(|| DmarcSource::new(row.source));
-            let count = |counts: bool| if counts { row.messages } else { 0 };
+            let add = |total: u64, counts: bool| total.saturating_add(if counts { row.messages } else { 0 });
             sum.messages = sum.messages.saturating_add(row.messages);
-            sum.passed += count(row.dkim || row.spf);
-            sum.dkim += count(row.dkim);
-            sum.spf += count(row.spf);
-            sum.quarantined += count(row.disposition == Disposition::Quarantined);
-            sum.rejected += count(row.disposition == Disposition::Rejected);
+            sum.passed = add(sum.passed, row.dkim || row.spf);
+            sum.dkim = add(sum.dkim, row.dkim);
+            sum.spf = add(sum.spf, row.spf);
+            sum.quarantined = add(sum.quarantined, row.disposition == Disposition::Quarantined);
+            sum.rejected = add(sum.rejected, row.disposition == Disposition::Rejected);
             add_reporter(&mut sum.reporters, &report.reporter);
         }
     })
@@ -101,7 +101,7 @@ pub async fn tls_results(
                 continue;
             }
             let (sum, reporters) = results.entry(key).or_default();
-            *sum += sessions;
+            *sum = sum.saturating_add(sessions);
             add_reporter(reporters, &report.reporter);
         }
     })
@@ -136,5 +136,25 @@ async fn for_each<R: Record>(
             Some(last) => after = Some(last),
             None => return Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage::kv::{Database, MemoryEngine};
+    use sterna_storage::types::OperationId;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn sums_of_reported_sessions_saturate() {
+        let store = ReportStore::new(Database::new(MemoryEngine::new()));
+        let report = TlsReport { reporter: "x".into(), successes: u64::MAX, failures: Vec::new() };
+        for id in [OperationId([1; 16]), OperationId([2; 16])] {
+            store.store(ReportKind::Tls, DomainId(1), id, report.encode()).await.expect("stored");
+        }
+        let results =
+            tls_results(&store, |_| true, Duration::from_secs(2 * 24 * 60 * 60)).await.expect("read");
+        assert_eq!(results.iter().map(|one| one.sessions).collect::<Vec<_>>(), [u64::MAX]);
     }
 }
