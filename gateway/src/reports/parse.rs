@@ -21,9 +21,9 @@ pub enum Report {
 
 /// Returns the first report in a message. `None` if there is none that can be read.
 pub fn parse(message: &[u8]) -> Option<Report> {
-    attachment::files(message).into_iter().find_map(|text| match text.trim_ascii_start().first() {
-        Some(b'{') => tls(&text),
-        _ => dmarc(&text),
+    attachment::files(message).into_iter().find_map(|file| {
+        let text = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&file);
+        if text.trim_ascii_start().starts_with(b"{") { tls(text) } else { dmarc(text) }
     })
 }
 
@@ -91,7 +91,6 @@ struct TlsDetails {
 }
 
 fn tls(text: &[u8]) -> Option<Report> {
-    let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
     let parsed: TlsFile = serde_json::from_slice(text).ok()?;
     let (mut successes, mut failures) = (0_u64, BTreeMap::<_, u64>::new());
     let mut add = |result: &str, host: &str, sessions: u64| {
@@ -203,6 +202,14 @@ mod tests {
                     ("validation-failure", "mx-backup.mail.company-y.example", 3),
                 ]
             );
+        }
+    }
+
+    #[test]
+    fn byte_order_mark_is_ignored() {
+        for file in [DMARC, TLS] {
+            let expected = parse(&message(file.as_bytes())).expect("a report");
+            assert_eq!(parse(&message(format!("\u{feff}{file}").as_bytes())), Some(expected));
         }
     }
 
