@@ -98,7 +98,7 @@ fn balancers_without_header_are_reported() {
     let warnings = warnings(&server);
     assert!(
         matches!(&warnings[..], [one] if one.contains("connection without PROXY header closed")
-            && one.contains("balancer=127.0.0.50:") && one.contains("nothing came for 5s")),
+            && one.contains("balancer=127.0.0.50:") && one.contains("timed out after 5s")),
         "{warnings:#?}"
     );
     // Clients from other addresses need no header.

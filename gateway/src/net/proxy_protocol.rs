@@ -29,7 +29,7 @@ enum HeaderFailure {
     /// The balancer closed the connection. Health checks that only test whether the port is open do this.
     #[error("connection closed")]
     Closed,
-    #[error("nothing came for {PROXY_HEADER_TIMEOUT:?}: the peer may be waiting for the server's greeting")]
+    #[error("timed out after {PROXY_HEADER_TIMEOUT:?}: the peer may be waiting for the server's greeting")]
     Timeout,
     #[error(transparent)]
     Invalid(#[from] ProxyHeaderError),

@@ -70,7 +70,7 @@ impl Trace {
             if pending.octets + octets > limits::TRACE_PENDING_OCTETS {
                 drop(pending);
                 if let Some(more) = inner.losses.allow(Instant::now()) {
-                    tracing::warn!(steps = more + 1, "message trace not stored for too long, steps lost");
+                    tracing::warn!(steps = more + 1, "message trace buffer full, steps lost");
                 }
                 return;
             }

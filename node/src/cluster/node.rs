@@ -296,7 +296,7 @@ impl ClusterNode {
         let removal = self.registrar.roster().remove(self.identity.node, Timestamp::now());
         match tokio::time::timeout(limits::LEAVE_TIMEOUT, removal).await {
             Ok(Ok(())) => tracing::info!("left the cluster"),
-            _ => tracing::info!("no answer to leaving the cluster: it removes this frontend later"),
+            _ => tracing::info!("request to leave failed: the cluster removes this frontend later"),
         }
     }
 

@@ -90,7 +90,7 @@ fn redirect(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     }
     let address = text(scope, arguments, "the address")?;
     if address.is_constant() && !is_address(&address.source) {
-        return Err(arguments.error(format!("{:?} is no mail address", address.source)));
+        return Err(arguments.error(format!("{:?} is not a valid mail address", address.source)));
     }
     Ok(Command::Redirect { address, copy })
 }

@@ -236,7 +236,7 @@ fn invalid_scripts_name_line_and_reason() {
     assert_eq!(error("if true { }\n\nelsif { }"), "line 3: elsif: needs one test");
     assert_eq!(error("frobnicate;"), "line 1: unknown command frobnicate");
     assert_eq!(error("keep :maybe;"), "line 1: keep: unknown or repeated tag :maybe");
-    assert_eq!(error("redirect \"nobody\";"), "line 1: redirect: \"nobody\" is no mail address");
+    assert_eq!(error("redirect \"nobody\";"), "line 1: redirect: \"nobody\" is not a valid mail address");
     assert_eq!(
         error("if header :is :contains \"a\" \"b\" {}"),
         "line 1: header: only one of :is, :contains, :matches, :regex is allowed"

@@ -211,7 +211,7 @@ impl Group {
             tracing::warn!(
                 node,
                 group = self.name(),
-                "member has lost its state, removing it until it has copied it"
+                "member lost its state, removing it until it has a new replica"
             );
             self.remove_member(node).await?;
         }
