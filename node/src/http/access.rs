@@ -100,6 +100,17 @@ fn parameter<T: std::str::FromStr>(path: &RawPathParams, name: &str) -> ApiResul
     text.parse().map_err(|_| ApiError::invalid(format!("{name} in the path is not valid")).in_field(name))
 }
 
+/// Returns whether the request is for the caller's own session or second factor. An account that still has to
+/// set up a second factor may use nothing else.
+fn is_setup_request(path: &str, parameters: &RawPathParams, own: &Address) -> bool {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["", "session"] => true,
+        ["", "accounts", _, "second-factor"] => parameter::<Address>(parameters, "address")
+            .is_ok_and(|address| address.lookup_key() == own.lookup_key()),
+        _ => false,
+    }
+}
+
 /// Rejects callers that the route does not serve.
 pub(super) async fn check(
     State((admin, access)): State<(Arc<ApiState>, Access)>,
@@ -108,9 +119,10 @@ pub(super) async fn check(
     request: Request,
     next: Next,
 ) -> Response {
-    let place = request.uri().path();
-    let may_be_new = place == "/session" || place.ends_with("/second-factor");
-    if !may_be_new && caller.signed_in().is_some_and(|signed_in| signed_in.needs_second_factor) {
+    if let Some(signed_in) = caller.signed_in()
+        && signed_in.needs_second_factor
+        && !is_setup_request(request.uri().path(), &path, &signed_in.account.address)
+    {
         return ApiError::forbidden("your domain requires a second factor: set it up first").into_response();
     }
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);

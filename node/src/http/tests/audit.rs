@@ -168,3 +168,19 @@ async fn codes_work_once_and_lock_after_failures() {
     assert_eq!(status, StatusCode::CREATED);
     assert!(verify().await.is_err());
 }
+
+#[tokio::test]
+async fn missing_second_factor_allows_only_own_setup() {
+    let server = Server::with_roles().await;
+    server.ok(Method::PATCH, "/domains/a.example", json!({ "needs_second_factor": true })).await;
+    let admin = server.log_in("admin@a.example").await;
+    for (method, path, expected) in [
+        (Method::DELETE, "/accounts/user@a.example/second-factor", StatusCode::FORBIDDEN),
+        (Method::PUT, "/accounts/admin@a.example/scripts/second-factor", StatusCode::FORBIDDEN),
+        (Method::PUT, "/domains/a.example/scripts/second-factor", StatusCode::FORBIDDEN),
+        (Method::GET, "/accounts/admin%40a.example/second-factor", StatusCode::OK),
+    ] {
+        let (status, answer) = server.call_as(&admin, method, path, Value::Null).await;
+        assert_eq!(status, expected, "{path}: {answer}");
+    }
+}
