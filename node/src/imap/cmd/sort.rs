@@ -35,7 +35,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, sort: &Sort) -> CommandRe
                 let ends = ends.into_iter().flatten().copied().collect();
                 save_result(call, returns, &found, (ends, page));
             }
-            results.write_extended(call, returns, by_modseq).await?;
+            // SAVE alone suppresses the response (RFC 5182 §1).
+            if !returns.returns_nothing() {
+                results.write_extended(call, returns, by_modseq).await?;
+            }
         }
     }
     Ok(StatusResponse::ok("SORT completed"))
