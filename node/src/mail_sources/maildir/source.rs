@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::ErrorKind;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
@@ -16,7 +15,7 @@ use super::{file_name, subscriptions, uid_list};
 use crate::mail_sources::source::{
     Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable,
 };
-use crate::mail_sources::text;
+use crate::mail_sources::{links, text};
 
 /// If a file's modification time is later than the time in its name by more than this, the file is assumed to
 /// have been copied without preserving its time. The time in the name is then used instead.
@@ -67,7 +66,7 @@ impl Maildir {
     }
 
     fn list(&self, folder: &MaildirFolder) -> anyhow::Result<Vec<MessageFile>> {
-        let uids = read_optional(&folder.path.join("dovecot-uidlist"))?;
+        let uids = self.read_optional(&folder.path.join("dovecot-uidlist"))?.unwrap_or_default();
         let uids = uid_list::parse(&uids);
         let mut files = Vec::new();
         for part in ["cur", "new"] {
@@ -87,23 +86,29 @@ impl Maildir {
         Ok(files)
     }
 
-    /// Follows symbolic links. A link that leaves the Maildir must lead to a file of the Maildir's owner. The
-    /// import runs as root, so a user could otherwise make the import copy any file into that user's mailbox.
-    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
-        let target = path.canonicalize()?;
-        if !target.starts_with(&self.real_root) {
-            let owner = fs::metadata(&target)?.uid();
-            if owner == 0 || owner != fs::metadata(&self.real_root)?.uid() {
-                return Err(io::Error::other("the file links to another user's file outside the Maildir"));
+    /// Reads one of the mail server's own files; `None` if it does not exist.
+    fn read_optional(&self, path: &Path) -> anyhow::Result<Option<String>> {
+        match links::resolve(&self.real_root, path).and_then(fs::read) {
+            Ok(octets) => Ok(Some(String::from_utf8_lossy(&octets).into_owned())),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).with_context(|| format!("reading {}", path.display())),
+        }
+    }
+
+    /// Returns the subscribed names, each split into its levels, or `None` if there is no subscriptions file.
+    fn subscriptions(&self) -> anyhow::Result<Option<Vec<Vec<String>>>> {
+        for name in subscriptions::FILE_NAMES {
+            if let Some(file) = self.read_optional(&self.root.join(name))? {
+                return Ok(Some(subscriptions::parse(&file)));
             }
         }
-        Ok(target)
+        Ok(None)
     }
 
     fn read_file(&self, file: &MessageFile) -> io::Result<SourceMessage> {
         // A mail program renames the file when it changes a flag or first sees a new message.
         let path = if file.path.exists() { file.path.clone() } else { renamed(&file.path)? };
-        let octets = fs::read(self.resolve(&path)?)?;
+        let octets = fs::read(links::resolve(&self.real_root, &path)?)?;
         if let Some((_, how)) = ENCODED.iter().find(|(start, _)| octets.starts_with(start)) {
             return Err(io::Error::other(format!("{how} by Dovecot: use `sterna import imap`")));
         }
@@ -126,7 +131,7 @@ impl Maildir {
 #[async_trait(?Send)]
 impl MailSource for Maildir {
     async fn folders(&mut self) -> anyhow::Result<Vec<SourceFolder>> {
-        let subscribed = subscriptions::read(&self.root)?;
+        let subscribed = self.subscriptions()?;
         let folder = |levels: &[String]| SourceFolder {
             levels: levels.to_vec(),
             subscribed: subscribed.as_ref().map(|names| names.iter().any(|name| name == levels)),
@@ -143,7 +148,8 @@ impl MailSource for Maildir {
 
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
         let folder = self.folders.get(folder).context("no such folder")?;
-        self.keywords = file_name::keywords(&read_optional(&folder.path.join("dovecot-keywords"))?);
+        let keywords = self.read_optional(&folder.path.join("dovecot-keywords"))?.unwrap_or_default();
+        self.keywords = file_name::keywords(&keywords);
         self.files = self.list(folder)?;
         let listed = |(position, file): (u64, &MessageFile)| {
             let name = file.name();
@@ -171,15 +177,6 @@ impl MailSource for Maildir {
 
     fn name(&self, message: &ListedMessage) -> String {
         self.files[message.position as usize].path.display().to_string()
-    }
-}
-
-/// Reads one of Dovecot's files, which may not exist.
-fn read_optional(path: &Path) -> anyhow::Result<String> {
-    match fs::read(path) {
-        Ok(octets) => Ok(String::from_utf8_lossy(&octets).into_owned()),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
-        Err(error) => Err(error).with_context(|| format!("reading {}", path.display())),
     }
 }
 
@@ -268,5 +265,23 @@ mod tests {
         assert_eq!(read.iter().map(facts).collect::<Vec<_>>(), wanted);
         let again = source.open(0).await.expect("opens");
         assert_eq!(again[2].identity, listed[2].identity, "a flag change must not change the identity");
+    }
+
+    #[tokio::test]
+    async fn control_files_linked_to_foreign_files_are_refused() {
+        for name in ["subscriptions", "courierimapsubscribed", "dovecot-keywords", "dovecot-uidlist"] {
+            let home = tempfile::tempdir().expect("a folder");
+            let (root, private) = (home.path().join("Maildir"), home.path().join("private"));
+            fs::create_dir_all(root.join("cur")).expect("made");
+            fs::write(&private, "0 secret\n").expect("written");
+            // The Maildir and the private file must have different owners, and only root can arrange that.
+            if std::os::unix::fs::chown(&root, Some(5000), None).is_err() {
+                return;
+            }
+            std::os::unix::fs::symlink(&private, root.join(name)).expect("linked");
+            let mut source = Maildir::open(&root).expect("a Maildir");
+            let error = source.folders().await.err().or(source.open(0).await.err()).expect(name);
+            assert!(format!("{error:#}").contains("outside the Maildir"), "{name}: {error:#}");
+        }
     }
 }

@@ -1,28 +1,13 @@
 //! Subscriptions of a Maildir: `subscriptions` of Dovecot, `courierimapsubscribed` of Courier.
 
-use std::fs;
-use std::io::ErrorKind;
-use std::path::Path;
-
-use anyhow::Context as _;
-
 use super::folders::decode_level;
 
-/// Returns the subscribed names, each split into its levels, or `None` if there is no subscriptions file.
-pub(super) fn read(root: &Path) -> anyhow::Result<Option<Vec<Vec<String>>>> {
-    for name in ["subscriptions", "courierimapsubscribed"] {
-        match fs::read(root.join(name)) {
-            Ok(file) => return Ok(Some(parse(&String::from_utf8_lossy(&file)))),
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(error).with_context(|| root.join(name).display().to_string()),
-        }
-    }
-    Ok(None)
-}
+/// Names of the file in the Maildir's root. The first one that exists is used.
+pub(super) const FILE_NAMES: [&str; 2] = ["subscriptions", "courierimapsubscribed"];
 
 /// Parses the file. Since Dovecot 2.2 it begins with `V 2`, and tabs separate the levels; older versions use
 /// the separator of the namespace.
-fn parse(file: &str) -> Vec<Vec<String>> {
+pub(super) fn parse(file: &str) -> Vec<Vec<String>> {
     let (separators, names) = match file.strip_prefix("V\t2\n") {
         Some(names) => (&['\t'][..], names),
         None => (&['.', '/'][..], file),

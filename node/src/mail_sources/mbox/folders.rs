@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use sterna_storage::limits::MAILBOX_NAME_LEVELS;
 
+use crate::mail_sources::links;
+
 /// Names of files that contain the INBOX.
 const INBOX: [&str; 4] = ["inbox", "mbox", "mailbox", "new"];
 
@@ -28,6 +30,10 @@ pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MboxFile>> {
     }
     let mut found = Vec::new();
     add(path, &[], &mut found)?;
+    let real_root = path.canonicalize().with_context(|| format!("reading {}", path.display()))?;
+    for file in &found {
+        links::resolve(&real_root, &file.path).with_context(|| format!("reading {}", file.path.display()))?;
+    }
     if found.is_empty() {
         bail!("no file in {} is an mbox file: their first lines do not begin with \"From \"", path.display());
     }
@@ -91,5 +97,20 @@ mod tests {
         assert_eq!(found, [vec!["INBOX"], vec!["Work", "2023"], vec!["lists", "rust"]]);
         assert_eq!(find(&root.path().join("lists/rust")).expect("a file")[0].levels, ["rust"]);
         assert!(find(&root.path().join("empty")).is_err());
+    }
+
+    #[test]
+    fn link_to_foreign_mbox_is_refused() {
+        let home = tempfile::tempdir().expect("a folder");
+        let (root, private) = (home.path().join("mail"), home.path().join("private"));
+        fs::create_dir(&root).expect("made");
+        fs::write(&private, "From bob\n").expect("written");
+        // The folder and the private file must have different owners, and only root can arrange that.
+        if std::os::unix::fs::chown(&root, Some(5000), None).is_err() {
+            return;
+        }
+        std::os::unix::fs::symlink(&private, root.join("inbox")).expect("linked");
+        let error = find(&root).expect_err("a foreign file");
+        assert!(format!("{error:#}").contains("another user's file"), "{error:#}");
     }
 }
