@@ -47,8 +47,10 @@ pub(super) fn parse(text: &str) -> Option<Timestamp> {
     let east = match zone {
         "Z" | "z" => 0,
         zone => {
-            let (hours, minutes) = zone[1..].split_once(':')?;
-            let minutes = number(hours)? * 60 + number(minutes)?;
+            let (hours, minutes) = zone.strip_prefix(['+', '-'])?.split_once(':')?;
+            let two_digits =
+                |text: &str, max: i64| number(text).filter(|value| text.len() == 2 && *value <= max);
+            let minutes = two_digits(hours, 23)? * 60 + two_digits(minutes, 59)?;
             if zone.starts_with('-') { -minutes } else { minutes }
         }
     };
@@ -79,6 +81,15 @@ mod tests {
             "2014-10-30T06:12:00.éZ",
         ] {
             assert_eq!(parse(wrong), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn invalid_zone_offsets_are_refused() {
+        let with = |zone: &str| parse(&format!("2014-10-30T06:12:00{zone}"));
+        assert!(with("-23:59").is_some());
+        for zone in ["+999999999999999999:00", "+24:00", "-00:60", "+1:000", "Z08:00"] {
+            assert_eq!(with(zone), None, "{zone}");
         }
     }
 }
