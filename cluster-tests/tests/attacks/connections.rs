@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::many_connections::ManyConnections;
-use sterna_cluster_tests::server::Service;
+use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
@@ -86,4 +87,19 @@ fn thousands_of_idle_clients_receive_updates() {
     mail::deliver(&fixture.server, "ann", "and again");
     crowd.wait_for_line("* 2 EXISTS");
     fixture.finish();
+}
+
+#[test]
+fn managesieve_unauthenticate_restarts_login_timeout() {
+    let settings =
+        "[login]\ntrusted_networks = [\"127.0.0.0/8\"]\n[limits]\nlogin_timeout_seconds = 5\n".into();
+    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let plain = BASE64_STANDARD.encode(format!("\0{}\0{PASSWORD}", address("ann")));
+    let mut sieve = LineClient::connect(server.port(Service::ManageSieve));
+    sieve.expect_after("OK");
+    sieve.send_line(&format!("AUTHENTICATE \"PLAIN\" \"{plain}\""));
+    sieve.expect("OK");
+    sieve.send_line("UNAUTHENTICATE");
+    sieve.expect("OK");
+    sieve.expect("BYE");
 }

@@ -19,7 +19,7 @@ use super::session::{ConnectionInfo, LoginRefusal, ScriptRequest, ScriptResult, 
 
 /// State shared by the ManageSieve sessions of a node.
 pub struct ManageSieveContext {
-    /// Time limit from accepting the connection to a successful login.
+    /// Time limit from accepting the connection, or from UNAUTHENTICATE, to a successful login.
     pub login_timeout: Duration,
     /// Timeout between commands.
     pub idle_timeout: Duration,
@@ -136,6 +136,11 @@ impl Driver {
                     result => result.map(drop),
                 };
                 return Ok(!matches!(self.session.login_ended(result, &mut self.output), Step::Close));
+            }
+            Step::Unauthenticate => {
+                self.account = None;
+                self.connection.set_protected(false);
+                self.deadline = Instant::now() + self.context.login_timeout;
             }
             Step::Scripts(request) => {
                 let Some(result) = Box::pin(self.request(request)).await else {

@@ -48,7 +48,7 @@ fn with_login(session: &mut Session, command: Command, output: &mut BytesMut) ->
         Command::Unauthenticate => {
             session.state = State::NotAuthenticated;
             ok("logged out", output);
-            return Step::Continue;
+            return Step::Unauthenticate;
         }
         Command::ListScripts => Some(ScriptRequest::List),
         Command::GetScript(name) => Some(ScriptRequest::Read(name)),

@@ -13,6 +13,8 @@ pub enum Step {
     StartTls,
     /// Verify the credentials, then call [`Session::login_ended`](super::Session::login_ended).
     LogIn(Credentials),
+    /// Forget the account, and treat the connection as unauthenticated again.
+    Unauthenticate,
     /// Access the account's scripts, then call [`Session::answer`](super::Session::answer).
     Scripts(ScriptRequest),
     /// Send the output and close the connection.
