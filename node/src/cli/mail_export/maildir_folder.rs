@@ -21,8 +21,10 @@ pub(super) struct MaildirFolder {
     path: PathBuf,
     uid_validity: u32,
     keywords: Vec<String>,
-    /// Highest UID that an earlier export has written; 0 if there was no earlier export.
+    /// Earlier exports have handled all messages up to this UID; 0 if there was no earlier export.
     pub(super) last_uid: u32,
+    /// Whether a message has failed in this export.
+    has_failed: bool,
     /// UIDs of the messages of earlier exports.
     pub(super) existing: HashSet<u32>,
 }
@@ -44,7 +46,8 @@ impl MaildirFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(error).with_context(|| format!("reading {}", path.display())),
         };
-        let mut folder = Self { path, uid_validity, keywords, last_uid: 0, existing: HashSet::new() };
+        let mut folder =
+            Self { path, uid_validity, keywords, last_uid: 0, has_failed: false, existing: HashSet::new() };
         for part in ["cur", "new"] {
             for entry in fs::read_dir(folder.path.join(part))? {
                 if let Some(uid) = folder.exported_uid(&entry?.file_name().to_string_lossy()) {
@@ -53,7 +56,40 @@ impl MaildirFolder {
                 }
             }
         }
+        let retry = folder.retry_path();
+        match fs::read_to_string(&retry) {
+            // If the file is damaged, all messages are requested.
+            Ok(text) => {
+                let failed: u32 = text.trim().parse().unwrap_or(0);
+                folder.last_uid = folder.last_uid.min(failed.saturating_sub(1));
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error).with_context(|| format!("reading {}", retry.display())),
+        }
         Ok(folder)
+    }
+
+    /// Returns the path of the file with the lowest UID that could not be exported.
+    fn retry_path(&self) -> PathBuf {
+        self.path.join(format!("sterna-retry-{}", self.uid_validity))
+    }
+
+    /// Makes the next export resume at the first message that fails. Call it in the order of the UIDs, and
+    /// before writing later messages, because the export can be interrupted.
+    pub(super) fn record_failure(&mut self, uid: u32) -> anyhow::Result<()> {
+        if std::mem::replace(&mut self.has_failed, true) {
+            return Ok(());
+        }
+        replace(&self.retry_path(), &format!("{uid}\n"))
+    }
+
+    /// Completes the export of the folder. Removes the record of an earlier failure if no message has failed.
+    pub(super) fn finish(&self) -> anyhow::Result<()> {
+        let retry = self.retry_path();
+        if !self.has_failed && retry.exists() {
+            fs::remove_file(&retry).with_context(|| format!("removing {}", retry.display()))?;
+        }
+        self.write_uid_list()
     }
 
     /// Returns the UID of a file that an earlier export wrote.
@@ -64,7 +100,7 @@ impl MaildirFolder {
 
     /// Writes `dovecot-uidlist`, which defines the order of the messages. Leaves the file alone if Dovecot
     /// has written it.
-    pub(super) fn finish(&self) -> anyhow::Result<()> {
+    fn write_uid_list(&self) -> anyhow::Result<()> {
         let (path, head) = (self.path.join("dovecot-uidlist"), format!("3 V{} N", self.uid_validity));
         // Once Dovecot has opened the folder, the first line of the file has more than three fields.
         let is_own = |text: &str| {
@@ -261,5 +297,21 @@ mod tests {
         };
         assert_eq!(last(9), (7, 1, vec!["$Forwarded".to_owned()]));
         assert_eq!(last(8).0, 0);
+    }
+
+    #[test]
+    fn export_resumes_at_first_failed_message() {
+        let root = tempfile::tempdir().expect("a folder");
+        let open = || MaildirFolder::open(root.path().into(), 9, true).expect("opens");
+        let mut folder = open();
+        for uid in [3, 5] {
+            folder.record_failure(uid).expect("recorded");
+        }
+        fs::write(root.path().join("cur/1600000000.U7V9.sterna:2,"), "a: b\n").expect("written");
+        folder.finish().expect("finishes");
+        let again = open();
+        assert_eq!(again.last_uid, 2);
+        again.finish().expect("finishes");
+        assert_eq!(open().last_uid, 7, "an export without failures removes the record");
     }
 }

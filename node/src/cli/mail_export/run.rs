@@ -1,4 +1,5 @@
-//! Runs an export. A repeated export adds only new messages; nothing in the Maildir is changed or deleted.
+//! Runs an export. A repeated export adds new messages and retries failed ones. It changes or deletes no
+//! message in the Maildir.
 
 use std::fs;
 use std::path::Path;
@@ -87,6 +88,7 @@ impl Export<'_> {
                 continue;
             }
             if let Some(error) = message.error {
+                folder.record_failure(message.uid)?;
                 output.warn(format!("not exported: {mailbox}, UID {}: {error}", message.uid))?;
                 totals.failed.push(json!({ "mailbox": mailbox, "uid": message.uid, "reason": error }));
                 continue;
