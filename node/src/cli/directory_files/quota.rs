@@ -18,6 +18,10 @@ pub(super) fn parse(text: &str) -> Result<Option<u64>, String> {
         };
     }
     let whole = text.split_once('.').filter(|(_, zeros)| zeros.bytes().all(|digit| digit == b'0'));
+    // The dot in `500.000` may be a thousands separator.
+    if whole.is_some_and(|(whole, zeros)| zeros.len() == 3 && whole.len() <= 3 && whole != "0") {
+        return Err(invalid(text));
+    }
     let Octets(octets) = whole.map_or(text, |(whole, _)| whole).parse()?;
     Ok((octets > 0).then_some(octets))
 }
@@ -54,12 +58,13 @@ mod tests {
             ("0", None),
             ("-1", None),
             ("1000000.0", Some(1_000_000)),
+            ("1000000.000", Some(1_000_000)),
             ("5 GB", Some(5_000_000_000)),
             ("5E+09", Some(5_000_000_000)),
         ] {
             assert_eq!(parse(text), Ok(octets), "{text}");
         }
-        for ambiguous in ["1.234", "1,5 GB", "5.000.000", "much"] {
+        for ambiguous in ["1.234", "500.000", "1.000", "1,5 GB", "5.000.000", "much"] {
             assert!(parse(ambiguous).is_err(), "{ambiguous}");
         }
         assert_eq!(parse_dovecot("5G", 1), Ok(Some(5 << 30)));
