@@ -92,7 +92,7 @@ fn rules_filter_mail_and_replace_no_script() {
 fn public_folders_keep_their_mail_and_rights() {
     let scene = Scene::new();
     let refused = run(scene.import().args(["--public-folders", ANN])).failed();
-    assert!(refused.stderr.contains("no shared mailbox"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("not a shared mailbox"), "{}", refused.stderr);
     let trash = "Shared/public@old.test/Public/Trash";
     let as_bob = |command: &str| scene.imap("bob@old.test short", command);
     for copied in ["copied: 2; copied before: 0", "copied: 0; copied before: 2"] {

@@ -59,7 +59,7 @@ pub fn describe() {
     for result in ["read", "unreadable"] {
         counter!(DOCUMENTS, "result" => result).increment(0);
     }
-    describe_counter!(LOGINS, "Login attempts. The result locked means: too many failures before");
+    describe_counter!(LOGINS, "Login attempts. Those refused after too many failed logins count as locked");
     describe_counter!(
         SENDING_LIMIT,
         "Messages refused because an account has reached its daily limit of recipients"

@@ -128,7 +128,7 @@ impl Diff {
                     diff.note(Action::Delete, first, &delete, "");
                     diff.note(Action::Add, first, &add, "");
                     diff.note(Action::Keep, first, &foreign, why_kept(kind));
-                    diff.note(Action::Omit, first, &omitted, "the record above has its place");
+                    diff.note(Action::Omit, first, &omitted, "not added: conflicts with the record above");
                     if !add.is_empty() || !delete.is_empty() {
                         diff.changes.push(SetChange {
                             published,

@@ -70,7 +70,7 @@ impl ApiCommands {
         let new = json!({ "address": address, "name": "Public folders", "shared": true });
         match self.client.call(Method::POST, "/accounts", Some(&new)).await {
             Err(error) if Refusal::is(&error, "exists") => {
-                bail!("the address is in use and no shared mailbox: name another one with --public-folders")
+                bail!("the address exists and is not a shared mailbox: choose another with --public-folders")
             }
             created => created.map(drop),
         }
