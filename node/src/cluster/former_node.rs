@@ -1,5 +1,5 @@
-//! The data folder of a stopped node of a former primary region. It is opened to read mail that the former
-//! primary region has accepted and that exists nowhere else.
+//! The data folder of a stopped node in a former primary region. The folder is opened to read mail that was
+//! accepted in that region and exists nowhere else.
 
 use std::path::Path;
 

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::limits;
 
-/// Tracks since when each node has not answered, in order to remove unreachable frontends.
+/// Tracks how long each node has been unreachable, in order to remove unreachable frontends.
 pub(super) struct SilentFrontends {
     roster: Roster,
     since: BTreeMap<NodeId, Instant>,

@@ -67,7 +67,7 @@ impl Generation {
     /// the groups are opened.
     ///
     /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
-    /// are then compared with the generation that those nodes remember, and with the bucket later.
+    /// are then compared with the generation that those nodes remember. The bucket is checked later.
     pub(super) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
             Ok(Some(witnessed)) => {
@@ -166,8 +166,8 @@ impl Generation {
     }
 }
 
-/// In the bucket, raises the generation of each lost node above any value that its folders may hold, so that
-/// these nodes do not take part in a group if they start again.
+/// Raises each lost node's generation in the bucket above any value that the node's folders may hold. This
+/// keeps a lost node from taking part in a group if it starts again.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {

@@ -228,7 +228,7 @@ impl ClusterNode {
 
     /// Resolves when the node needs a restart, which happens in four cases:
     /// - A group has stopped because its disk was full, and there is free space again.
-    /// - The data folder is an old copy, and that could not be detected at the start.
+    /// - The data folder turns out to be an old copy after the start.
     /// - This node is a frontend and its certificate has expired.
     /// - This node was removed from the cluster. The removal is recorded in its folder for the next start.
     pub async fn restart_required(&self) -> anyhow::Error {
@@ -257,7 +257,7 @@ impl ClusterNode {
     }
 
     /// Resolves when this node is a frontend and its certificate has expired. Never resolves on other nodes,
-    /// which have longer-lived certificates.
+    /// because their certificates are valid for longer.
     async fn identity_expired(&self) {
         while !self.site.is_frontend || self.live.current().facts.until > Timestamp::now() {
             tokio::time::sleep(limits::RENEWAL_CHECK_INTERVAL).await;

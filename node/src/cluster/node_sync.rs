@@ -102,9 +102,9 @@ impl NodeSync {
         }
     }
 
-    /// Stores the data format of this node, and of every other node that has reported a format different from
-    /// the stored one. This node also corrects the records of other nodes, because a node that was downgraded
-    /// to Sterna's first release does not correct its own record.
+    /// Stores this node's data format. Also corrects the stored format of any other node that has reported a
+    /// different format. This is needed because a node that was downgraded to Sterna's first release does not
+    /// correct its own record.
     async fn correct_data_formats(&self, nodes: &[Node]) -> Result<(), Error> {
         for node in current(nodes) {
             let reported = match node.id == self.node {

@@ -78,8 +78,8 @@ struct Inner {
     members: watch::Sender<Arc<NodeList>>,
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
     /// Addresses that were reported by nodes which are not in the node list. Such nodes may have joined while
-    /// this node was down. One of them may be the leader, without which the node list cannot be read. The map
-    /// is cleared once the node list has been read.
+    /// this node was down. One of them may be the leader, and reading the node list requires the leader. The
+    /// map is cleared once the node list has been read.
     unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
     /// The node that has refused this node's connection because this node was removed from the cluster.
     removed_by: watch::Sender<Option<NodeId>>,
@@ -109,8 +109,8 @@ impl NodeTable {
         self.0.members.borrow().clone()
     }
 
-    /// Replaces the nodes by the stored list, and returns whether addresses or removals changed. An address
-    /// that a node has reported for itself is kept until that node's stored address changes.
+    /// Replaces the nodes with the stored list, and returns whether addresses or removals changed. If a node
+    /// has reported its own address, that address is kept until the node's stored address changes.
     pub fn replace(&self, mut members: NodeList) -> bool {
         self.0.moves.lock().retain(|node, moved| match members.addresses.get_mut(node) {
             Some(address) if *address == moved.from => {
@@ -173,7 +173,7 @@ impl NodeTable {
         self.0.data_formats.lock().insert(node, format);
     }
 
-    /// Returns and forgets the data format that a node has reported since the last call.
+    /// Returns the data format that a node has reported since the last call, and clears the report.
     pub fn take_data_format(&self, node: NodeId) -> Option<DataFormat> {
         self.0.data_formats.lock().remove(&node)
     }

@@ -36,8 +36,8 @@ impl Transport for NoTransport {
 
 impl OfflineGroups {
     /// Opens the groups. On the first node of a new cluster, creates them as the server's first start would.
-    /// Fails if a server has them open, if this node has joined but has no data yet, or if there are other
-    /// voters.
+    /// Fails if a server has the groups open, if this node has joined but has no data yet, or if there are
+    /// other voters.
     pub async fn open(config: &Config) -> anyhow::Result<Self> {
         let folder = ClusterFolder::below(&config.server.data);
         let credentials = folder.credentials()?.context("this machine is not a node of a cluster")?;
@@ -97,9 +97,9 @@ impl OfflineGroups {
     }
 }
 
-/// Fails if the group has other voters, or if this node has no data of the group and is not the cluster's
-/// first node. This is checked before the group is opened, because an open group could take part in an
-/// election.
+/// Fails if the group has other voters. Also fails if this node has no data of the group, unless it is the
+/// cluster's first node. The check runs before the group is opened, because an open group could take part in
+/// an election.
 async fn check_alone(group: &GroupConfig, is_first_node: bool) -> anyhow::Result<()> {
     let GroupConfig { name, node, .. } = group;
     let voters = match quorum_loss::inspect(group).await {

@@ -1,5 +1,5 @@
-//! After an old copy of a group's folder was found, makes the Raft group copy its state to this node again.
-//! Until that is done, this node neither votes nor confirms entries in the group, and is not ready.
+//! Makes a Raft group copy its state to this node again if the group's folder turned out to be an old copy.
+//! Until the state is copied, this node neither votes nor confirms entries in the group, and is not ready.
 
 use std::time::Instant;
 

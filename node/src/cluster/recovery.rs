@@ -40,9 +40,9 @@ pub async fn recovery_state(
     Ok(found)
 }
 
-/// Returns the state of the group's folder, or of an old copy that was moved aside if that copy has the newer
-/// log. The old copy can be newer if the other nodes were lost before they had copied their state to this
-/// node.
+/// Returns the state of the group's folder. If an old copy was moved aside and has the newer log, returns the
+/// state of that copy instead. The old copy can be newer if the other nodes were lost before they had copied
+/// their state to this node.
 async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::SurvivorState)> {
     let folder = ReplicaFolder::of(&group);
     folder.resume()?;
@@ -56,8 +56,8 @@ async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::S
     Ok(if progress(&old_remains) > progress(&remains) { (old, old_remains) } else { (group, remains) })
 }
 
-/// Makes this node the only voter of its cluster, provided that its state still equals `accepted`, which is
-/// an earlier result of [`recovery_state`]. The next start skips the ids that lost nodes may have used.
+/// Makes this node the only voter of its cluster. The node's state must still equal `accepted`, an earlier
+/// result of [`recovery_state`]. The next start skips the ids that lost nodes may have used.
 pub async fn force_single_voter(
     config: &Config,
     accepted: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -156,9 +156,9 @@ pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
 }
 
-/// Returns whether a server is running at `address`. A server that refuses the TLS handshake, for example
-/// with an expired certificate, counts as running, and so does a paused server that does not answer. A closed
-/// connection does not count, because that is what a proxy without a server behind it does.
+/// Returns whether a server is running at `address`. A server counts as running even if it refuses the TLS
+/// handshake (for example, with an expired certificate) or is paused and does not answer. A closed connection
+/// counts as not running, because a proxy closes connections when no server is behind it.
 async fn is_running(address: &NodeAddress, client: ClientConfig) -> bool {
     let connected = timeout(limits::CONNECT_TIMEOUT, connect_any(address)).await;
     let Ok(Ok(socket)) = connected else { return false };

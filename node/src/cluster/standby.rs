@@ -27,8 +27,8 @@ pub struct Standby {
     node: NodeId,
     mail: Arc<Group>,
     database: Database,
-    /// How far the copy of the metadata was behind at the last comparison with the primary region, and the
-    /// time of that comparison.
+    /// Lag of the metadata copy at the last comparison with the primary region, and the time of that
+    /// comparison.
     compared: Mutex<Option<(Duration, Instant)>>,
     /// Present if `standby.bodies` is set.
     bodies: Option<RunningCopy>,
@@ -60,7 +60,7 @@ pub(crate) fn own_bucket_owner(config: &Config, identity: Identity) -> Option<[u
     config.cluster.region.as_ref().map(|region| copy_owner(identity.cluster.0, &region.to_string()))
 }
 
-/// Returns the folder, below the data folder `data`, of the database that records which bodies were copied.
+/// Returns the folder of the database that records which bodies were copied. `data` is the data folder.
 pub(crate) fn records_folder(data: &Path) -> PathBuf {
     data.join("standby")
 }
@@ -89,9 +89,9 @@ impl Standby {
         Ok(Self { node: identity.node, mail, database, compared, bodies, bucket, opened_in })
     }
 
-    /// Returns how long ago the copy of the metadata was last complete. That is normally a few seconds, and
-    /// grows while the primary region does not answer. Returns `None` before the first comparison with the
-    /// primary region.
+    /// Returns how long ago the copy of the metadata was last complete. This age is normally a few seconds,
+    /// and grows while the primary region does not answer. Returns `None` before the first comparison with
+    /// the primary region.
     pub fn copy_age(&self) -> Option<Duration> {
         self.compared.lock().map(|(lag, at)| lag + at.elapsed())
     }

@@ -71,7 +71,7 @@ impl ClusterNode {
         Ok(())
     }
 
-    /// Keeps the voters of the groups equal to those listed in `cluster.voters`.
+    /// Keeps the voters of the groups in line with `cluster.voters`.
     async fn keep_voters(&self) {
         let voters = Voters {
             listed: self.voters.clone(),

@@ -146,8 +146,8 @@ impl AcmeSection {
         std::iter::once(default).chain(self.domain.iter().map(|domain| text(&domain.names))).collect()
     }
 
-    /// Returns the names that identify the authority in CAA records, the usual name first. The list is empty
-    /// for an unknown authority.
+    /// Returns the names that identify the authority in CAA records. The usual name comes first. The list is
+    /// empty for an unknown authority.
     pub fn caa_issuers(&self) -> &'static [&'static str] {
         let directory = url::Url::parse(&self.directory).ok();
         match directory.as_ref().and_then(url::Url::host_str).unwrap_or_default() {

@@ -25,8 +25,8 @@ pub struct BackupSection {
     pub region: Option<String>,
     /// URL of the service. If `None`, the cloud provider's standard endpoint is used.
     pub endpoint: Option<String>,
-    /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, it does so when
-    /// `endpoint` is set.
+    /// Whether the bucket's name goes into the URL's path instead of its host. With `None`, the path is used
+    /// if `endpoint` is set.
     pub path_style: Option<bool>,
     /// Allows an `http://` endpoint.
     pub plain_http: bool,
@@ -137,8 +137,8 @@ impl BackupSection {
         }
     }
 
-    /// Returns the bucket settings of this section in the form of a `[bodies]` section, which uses the same
-    /// settings.
+    /// Converts this section's bucket settings into a `[bodies]` section. Both sections configure a bucket
+    /// with the same settings.
     fn like_bodies(&self) -> BodiesSection {
         let store = match self.store {
             BackupStore::None | BackupStore::Folder => StoreKind::Folder,

@@ -52,7 +52,7 @@ pub struct BodiesSection {
     /// Maximum number of concurrent requests.
     pub requests: usize,
     /// While the bucket is unavailable, bodies larger than `staging_octets` are stored with the metadata.
-    /// This limits their total size, in octets.
+    /// This setting limits the total size of such bodies, in octets.
     pub away_octets: u64,
     /// Bodies up to this size are committed with the metadata and packed into segments later.
     pub staging_octets: usize,
@@ -153,8 +153,8 @@ impl BodiesSection {
         place(self) == place(other)
     }
 
-    /// Returns a copy of these settings in which the bucket or folder, and the settings for connecting to it,
-    /// are taken from `other`.
+    /// Returns a copy of these settings that uses the bucket or folder of `other`. The connection settings
+    /// are also taken from `other`.
     pub(super) fn moved_to(&self, other: &Self) -> Self {
         Self {
             away_octets: self.away_octets,

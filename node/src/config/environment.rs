@@ -1,4 +1,4 @@
-//! Settings that environment variables replace, so that several nodes can share one file.
+//! Environment variables that override settings, so that several nodes can share one configuration file.
 
 use super::error::InvalidSetting;
 use super::sections::ClusterSection;

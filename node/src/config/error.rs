@@ -95,7 +95,8 @@ fn line_of(text: &str, at: usize) -> usize {
     1 + text.as_bytes()[..at.min(text.len())].iter().filter(|octet| **octet == b'\n').count()
 }
 
-/// Returns the position of the setting `path`, or of the nearest table that would contain it.
+/// Returns the position of the setting `path`. If the setting is absent, returns the position of the nearest
+/// table that would contain it.
 fn place_of(table: &DeTable<'_>, path: &str) -> Option<usize> {
     let (first, rest) = path.split_once('.').unwrap_or((path, ""));
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first)?;

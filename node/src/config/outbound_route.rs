@@ -100,7 +100,7 @@ pub(super) fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
-/// Returns the errors that arise from the combination of all routes, or from a route and the setting `ipv6`.
+/// Returns an error for each conflict between two routes, or between a route and the setting `ipv6`.
 pub(super) fn conflicts(routes: &[RouteSection], ipv6: bool) -> Vec<String> {
     let mut wrong = Vec::new();
     for (index, route) in routes.iter().enumerate() {

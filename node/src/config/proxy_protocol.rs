@@ -11,8 +11,8 @@ use super::error::InvalidSetting;
 pub struct ProxyProtocolSection {
     /// Networks of the load balancers. Connections from these networks must begin with a PROXY header.
     pub networks: Vec<Network>,
-    /// Listen ports on which the PROXY header is expected. If the list is empty, it is expected on all ports
-    /// for mail clients and servers.
+    /// Listen ports on which the PROXY header is expected. An empty list means all ports for mail clients and
+    /// servers.
     pub ports: Vec<u16>,
 }
 

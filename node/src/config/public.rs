@@ -15,7 +15,7 @@ pub struct PublicSection {
     pub https: Vec<SocketAddr>,
     /// Listen addresses for HTTP (port 80), which redirects to HTTPS.
     pub http: Vec<SocketAddr>,
-    /// Host name that mail programs are to connect to. If `None`, the first of `server.public_names` is used.
+    /// Host name that mail programs should connect to. If `None`, the first of `server.public_names` is used.
     pub host_name: Option<DomainName>,
     /// Port of IMAP over implicit TLS, as mail programs see it.
     pub imaps_port: u16,

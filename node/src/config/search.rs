@@ -16,8 +16,8 @@ pub struct SearchSection {
 }
 
 impl SearchSection {
-    /// Returns the converter for attached documents. It starts this program in a new process for each
-    /// document.
+    /// Returns the converter for attached documents. For each document, the converter runs the `sterna`
+    /// executable in a new process.
     pub fn document_converter(&self) -> Option<DocumentConverter> {
         // `/proc/self/exe` still refers to the running program after an update has replaced the program's
         // file.

@@ -150,7 +150,7 @@ pub struct SmtpSection {
     pub message_octets: u64,
     /// Maximum recipients per message.
     pub recipients: usize,
-    /// Maximum number of recipients at other mail systems to which one account may send within a day.
+    /// Maximum recipients per account and day. Only recipients at other mail systems count.
     pub recipients_per_day: u32,
     /// Maximum connections per listener.
     pub connections: usize,
@@ -305,7 +305,7 @@ pub struct LoginSection {
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
-    /// Whether a hint of each password is stored, to prioritize logins during an attack.
+    /// Whether a hint of each password is stored. Hints are used to prioritize logins during an attack.
     pub stored_hints: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,

@@ -111,9 +111,9 @@ impl Config {
         if names.is_empty() { vec![self.host_name()] } else { names.clone() }
     }
 
-    /// Returns the services that mail programs can use, each with its name from RFC 6186 or RFC 8314 §5.1 and
-    /// its port. The ports are the standard or configured public ports, because a load balancer may map them
-    /// to other listen ports.
+    /// Returns the name (RFC 6186, RFC 8314 §5.1) and port of each service that mail programs can use. Each
+    /// port is the standard port or the configured public port. It can differ from the listen port, because
+    /// a load balancer may map one to the other.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
         let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
         let services = [
@@ -148,7 +148,7 @@ impl Config {
         self.bodies.floor(self.has_separate_bodies())
     }
 
-    /// Returns the name and value of each setting that names a file with a secret.
+    /// Returns the secret files in the configuration, as pairs of setting name and path.
     pub fn secret_files(&self) -> Vec<(&'static str, PathBuf)> {
         let fixed = [
             ("cluster.secret_file", &self.cluster.secret_file),

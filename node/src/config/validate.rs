@@ -184,8 +184,8 @@ fn even_voters(config: &Config) -> Option<String> {
         .then(|| format!("cluster.voters names {count} nodes: {} tolerate just as many failures", count - 1))
 }
 
-/// Returns a warning if the deletion delay is so short that bodies could be deleted while a backup from the
-/// last 30 days still needs them.
+/// Returns a warning if the deletion delay is too short for backups: bodies could be deleted while a backup
+/// from the last 30 days still needs them.
 fn short_grace(config: &Config) -> Option<String> {
     let given = config.bodies.grace_seconds.filter(|given| *given < SEPARATE_GRACE_SECONDS)?;
     config.has_separate_bodies().then(|| {

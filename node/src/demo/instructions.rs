@@ -5,7 +5,7 @@ use std::io;
 use super::environment::{DemoServer, Person};
 use super::terminal::Screen;
 
-/// Prints shell commands. They name the demo's CA certificate, so they need not skip verification with `-k`.
+/// Prints shell commands. The commands trust the demo's CA certificate, so they do not need curl's `-k`.
 pub(super) fn commands(stage: &DemoServer, screen: Screen) -> io::Result<()> {
     let authority = stage.authority();
     let authority = authority.display();

@@ -121,7 +121,7 @@ async fn reply(client: &mut Client, code: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Returns the untagged lines before an IMAP command's OK.
+/// Reads an IMAP response up to the tagged OK, and returns the untagged lines.
 async fn tagged(client: &mut Client, tag: &str) -> anyhow::Result<Vec<String>> {
     let mut lines = Vec::new();
     loop {

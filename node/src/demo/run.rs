@@ -1,4 +1,4 @@
-//! Runs the demo that was chosen until the user ends it, then stops its servers.
+//! Runs the selected demo until the user ends it, then stops the servers.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Combines the checks of hosts, of a domain and of this machine, for the command line and the server alike.
+//! Combines the checks of hosts, domains and this machine. Both the command line and the server use it.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -83,8 +83,8 @@ impl Checker {
         Ok(Self { resolver: Resolver::new(&settings.dns)?, settings: settings.clone() })
     }
 
-    /// Checks the server's machine: its certificates, disk and clock, whether it can send mail, and from
-    /// which addresses.
+    /// Checks the server's machine: its certificates, disk and clock, whether it can send mail, and the
+    /// addresses from which it sends mail.
     pub async fn machine(&self) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let (issuers, clock, outbound, listings) = tokio::join!(

@@ -90,14 +90,14 @@ fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding 
     }
 }
 
-/// An address that is reserved for documentation (RFC 5737). No SPF record allows it, so checking it
-/// evaluates all terms of a record.
+/// An address that is reserved for documentation (RFC 5737). No SPF record lists this address, so an SPF
+/// check for it evaluates all terms of the record.
 const FOREIGN_SENDER: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 0);
 
 const INVALID_SPF: &str = "the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)";
 
-/// Evaluates the domain's SPF record to check that the mail hosts may send the domain's mail. The record need
-/// not equal the wanted one.
+/// Evaluates the domain's SPF record to check that the mail hosts may send the domain's mail. The published
+/// record may differ from `wanted`.
 async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]) -> Finding {
     let domain = wanted.name.as_str();
     let cure = publish(wanted);
@@ -157,7 +157,7 @@ async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]
     }
 }
 
-/// Returns whether a TXT record begins with this version, in any case (RFC 7208 §4.5).
+/// Returns whether a TXT record begins with `version`, ignoring case (RFC 7208 §4.5).
 fn is_version(text: &[u8], version: &[u8]) -> bool {
     let first = text.split(|octet| matches!(octet, b' ' | b';')).next().unwrap_or_default();
     first.eq_ignore_ascii_case(version)

@@ -32,7 +32,7 @@ impl Tally {
 }
 
 /// Returns the findings to store, problems first. If a check has no result, an earlier problem of that check
-/// is kept, because it was neither confirmed nor resolved.
+/// is kept, because the problem may still exist.
 pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredFinding> {
     let is_problem = |stored: &&StoredFinding| State::named(&stored.state) == State::Problem;
     let follow = |finding: &Finding| {

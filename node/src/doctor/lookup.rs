@@ -1,4 +1,4 @@
-//! Helpers that the checks of domains and the checks of hosts share.
+//! Helpers shared by the domain checks and the host checks.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -18,7 +18,7 @@ use super::finding::{Finding, SERVER, State};
 /// last quarter of its lifetime.
 const EXPIRY_NOTICE_SECONDS: i64 = 21 * 24 * 60 * 60;
 
-/// A disk is reported if its free space is below both a tenth of its size and this value.
+/// A disk is reported if its free space is below this value and also below a tenth of the disk's size.
 const AMPLE_DISK_OCTETS: u64 = 5_000_000_000;
 
 /// Largest acceptable offset of the clock. It is small because codes of authenticator apps are valid for 30

@@ -16,8 +16,8 @@ use crate::limits::{DOCTOR_CHECK_INTERVAL, DOCTOR_RETRY_INTERVAL};
 const HOUR_SECONDS: i64 = 60 * 60;
 const DAY_SECONDS: i64 = 24 * HOUR_SECONDS;
 
-/// A run is due after this time by the store clock, even if a wrong wall clock has given the last run a date
-/// in the future.
+/// Maximum time between two runs, measured by the store clock. This limit triggers a run even if a wrong wall
+/// clock has dated the last run in the future.
 const LONGEST_GAP: Duration = Duration::from_secs(25 * 60 * 60);
 
 /// Registers the descriptions of the metrics.

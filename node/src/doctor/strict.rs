@@ -32,8 +32,8 @@ pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &Stri
     findings
 }
 
-/// Compares the TLSA records for port 25 of one of the server's names with the certificate that the server
-/// presents for that name. Returns `None` if there are no such records.
+/// Checks the TLSA records for port 25 of one host name. One record must match the certificate that the
+/// server presents for that name. Returns `None` if there are no such records.
 pub(super) async fn check_tlsa(
     resolver: &Resolver,
     host: &str,

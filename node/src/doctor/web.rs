@@ -57,7 +57,7 @@ const PAGES: [Page; 3] = [
 /// Fetches pages from this installation.
 pub(super) struct WebClient<'a> {
     pub(super) resolver: &'a Resolver,
-    /// PEM file with CA certificates that are trusted besides those of the system.
+    /// PEM file with CA certificates that are trusted in addition to the system's CAs.
     pub(super) authority: Option<&'a Path>,
     /// The HTTPS port: 443, except in tests.
     pub(super) port: u16,
@@ -72,7 +72,7 @@ impl WebClient<'_> {
 
     /// Checks one page. Connects only to addresses of this installation, so that the owner of a domain cannot
     /// direct the request elsewhere. Returns `None` for a name that does not resolve to this installation,
-    /// because the check of the zone reports that.
+    /// because the zone check already reports such a name.
     async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
         let host = format!("{}.{domain}", page.label);
         let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;

@@ -1,5 +1,4 @@
-//! The format in which programs send an account's API token: `sterna_`, the id of the account, `.`, and a
-//! secret.
+//! Text format of an account's API token: `sterna_<account id>.<secret>`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -11,7 +11,7 @@ use crate::limits;
 /// Actor of requests with the admin token.
 pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
 
-/// An entry of the audit log: a change, or a use of a right.
+/// An entry of the audit log. It records a change, or that an account has used a privilege.
 #[derive(Debug, Default)]
 pub(in crate::http) struct RecordedChange {
     /// Address of the account, or [`TOKEN_ACTOR`].

@@ -19,7 +19,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for DocumentedJson<T> {
     }
 }
 
-/// Wraps each part of Serde's interface, and passes all calls on, except for
+/// Wraps each part of Serde's interface. Forwards all calls unchanged, except for
 /// [`Deserializer::deserialize_struct`] and [`Visitor::visit_f64`].
 struct Documented<T>(T);
 

@@ -26,8 +26,8 @@ impl ApiError {
         Self { status, view: ErrorView { kind: kind.to_owned(), message: message.into(), field: None } }
     }
 
-    /// Records the field or parameter that has caused the error. Does nothing if the error already names a
-    /// field, or if it is a server error or a failed precondition.
+    /// Records the field or parameter that has caused the error. Does nothing for a server error, for a
+    /// failed precondition, or if the error already names a field.
     pub(super) fn in_field(mut self, field: impl Into<String>) -> Self {
         if self.status.is_client_error() && self.status != StatusCode::PRECONDITION_FAILED {
             self.view.field.get_or_insert_with(|| field.into());

@@ -11,7 +11,7 @@ use super::types::{ErrorView, ProblemView};
 /// Media type of problem details.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
 
-/// Replaces the body of an error response with problem details if `Accept` names their media type. A wildcard
+/// Replaces the body of an error response with problem details if `Accept` names [`MEDIA_TYPE`]. A wildcard
 /// is not enough, because clients that send a wildcard may expect the response's type to be exactly
 /// `application/json`.
 pub(super) async fn negotiate(request: Request, next: Next) -> Response {

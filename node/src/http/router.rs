@@ -108,8 +108,8 @@ pub(super) fn monitoring(health: Readiness, metrics: MetricsExporter) -> Router 
         .layer(DefaultBodyLimit::max(limits::ADMIN_REQUEST_OCTETS))
 }
 
-/// Fails a request if its response has not started within the timeout. The lines of a progress response may
-/// take longer.
+/// Fails a request if its response has not started within the timeout. A progress response that has started
+/// is not subject to the timeout.
 async fn request_timeout(request: Request, next: Next) -> Response {
     const TIMEOUT: Duration = limits::ADMIN_REQUEST_TIMEOUT;
     match tokio::time::timeout(TIMEOUT, next.run(request)).await {

@@ -392,7 +392,7 @@ fn deleted_mail() -> [Route; 7] {
     ]
 }
 
-/// Routes that a backup region also serves while the primary region does not answer.
+/// Routes that a backup region serves even while the primary region does not answer.
 pub(super) fn region<S>() -> [Route<S>; 5]
 where
     S: Clone + Send + Sync + 'static,

@@ -53,7 +53,7 @@ pub struct ApiState {
     pub(crate) backups: Option<BackupService>,
     /// Merges a former primary region; `None` on a single server and in a backup region.
     pub(crate) merge: Option<RegionMerge>,
-    /// Memory budget of all sessions, which imported messages use too.
+    /// Memory budget of all sessions. Imported messages count against it too.
     pub budget: MemoryBudget,
     /// Largest message that can be imported.
     pub message_octets: u64,
@@ -101,7 +101,7 @@ impl ApiState {
     }
 }
 
-/// State of the handlers that a node of a backup region also serves while the primary region does not answer.
+/// State of the region handlers. A backup node serves them even while the primary region does not answer.
 #[derive(Clone)]
 pub struct RegionState {
     /// This process as a cluster node, if it is one.

@@ -70,9 +70,9 @@ impl Facts<'_> {
         self.nodes.addresses.get(&node).is_some_and(|address| self.listed.contains(address))
     }
 
-    /// Returns whether `node` can be demoted safely. A majority of the other voters must answer, and those
-    /// that answer must include a majority of `cluster.voters`. Otherwise a mistyped list could demote all
-    /// voters.
+    /// Returns whether `node` can be demoted safely. A majority of the other voters must answer, and the
+    /// voters that answer must include a majority of `cluster.voters`. Otherwise a mistyped list could demote
+    /// all voters.
     fn can_spare(&self, node: NodeId) -> bool {
         let others = self.members.iter().filter(|member| member.is_voter && member.node != node);
         let others = others.map(|member| member.node).collect::<Vec<_>>();
@@ -117,8 +117,8 @@ impl Voters {
         self.remove_replaced(nodes, silent).await;
     }
 
-    /// Returns whether nothing is left to do for the groups that this node leads, as far as that is visible
-    /// without asking other nodes.
+    /// Returns whether the groups that this node leads need no change. Uses only local state, and does not
+    /// ask other nodes.
     fn is_settled(&self, nodes: &NodeList) -> bool {
         let different = nodes.addresses.values().collect::<std::collections::HashSet<_>>();
         let none = BTreeSet::new();

@@ -35,8 +35,8 @@ pub(in crate::cluster) struct JoinRequest {
     pub(in crate::cluster) known_key: Option<String>,
 }
 
-/// A node that authenticates with the cluster's secret in order to join, as JSON. The fields are those of
-/// [`JoinRequest`].
+/// Join request of a node that authenticates with the cluster's secret, as JSON. The fields mean the same as
+/// in [`JoinRequest`].
 #[derive(Serialize, Deserialize)]
 pub(in crate::cluster) struct NewMember {
     pub(in crate::cluster) request: String,

@@ -68,8 +68,8 @@ fn create_cluster(
 }
 
 /// Returns the CA key and the node certificate if this is the first node and the cluster is not stored yet.
-/// Fails if the key belongs to another CA or another node, which means that an interrupted `init` has left
-/// the key behind.
+/// Fails if the key belongs to another CA or another node. Such a key is left over from an interrupted
+/// `init`.
 pub(in crate::cluster) fn bootstrap_secrets(
     folder: &ClusterFolder,
 ) -> anyhow::Result<Option<(Secret<Vec<u8>>, NodeCertificate)>> {

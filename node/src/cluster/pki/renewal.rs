@@ -1,6 +1,6 @@
 //! Renews the node certificate when a third of its lifetime is left; connections stay open. The key pair
-//! stays the same, because other nodes recognise this node by its key. That includes nodes that were
-//! disconnected during the renewal.
+//! stays the same, because other nodes recognise this node by its key. Nodes that were disconnected during
+//! the renewal therefore still recognise this node.
 
 use std::time::Duration;
 
@@ -51,9 +51,9 @@ impl Renewal {
         }
     }
 
-    /// Renews the certificate if at most a third of its lifetime is left, or if it is not valid yet and there
-    /// is no valid previous certificate. Returns whether it was renewed. The previous certificate is saved in
-    /// case the clock is ahead.
+    /// Renews the certificate if at most a third of its lifetime is left. Also renews a certificate that is
+    /// not valid yet, unless the previous certificate is valid. Returns whether the certificate was renewed.
+    /// The replaced certificate is saved as a fallback, in case the clock is ahead.
     pub async fn renew_if_due(&self, now: Timestamp) -> anyhow::Result<bool> {
         self.use_previous_if_not_yet_valid(now)?;
         let current = self.live.current();
@@ -77,8 +77,8 @@ impl Renewal {
         Ok(true)
     }
 
-    /// Switches to the previous certificate if it is valid and the current one is not valid yet. The current
-    /// certificate is not valid yet if the clock was ahead at the renewal.
+    /// Switches to the previous certificate if it is valid and the current one is not valid yet. This happens
+    /// if the clock was ahead at the renewal.
     fn use_previous_if_not_yet_valid(&self, now: Timestamp) -> anyhow::Result<()> {
         if self.live.current().facts.from <= now {
             return Ok(());

@@ -134,7 +134,7 @@ fn without_resumption(mut config: ServerConfig, protocol: &[u8]) -> ServerConfig
 
 const NO_NAME: &str = "node.cluster.invalid";
 
-/// Returns a placeholder for the server name, which is never checked, because the certificates contain node
+/// Returns a placeholder for the server name. The name is never checked, because certificates contain node
 /// identities instead of host names.
 pub(in crate::cluster) fn any_name() -> ServerName<'static> {
     ServerName::try_from(NO_NAME).expect("a domain name")

@@ -1,5 +1,5 @@
 //! The queue of calls to one node on one channel. A task sends the calls in order over one connection, and
-//! reconnects when needed. Both the queued calls and those in flight are limited in number and octets.
+//! reconnects when needed. Queued calls and calls in flight each have a count limit and a size limit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
@@ -236,8 +236,8 @@ impl CallSender {
         None
     }
 
-    /// Stores a failed connection attempt with its backoff. Logs the failure unless its reason is the same as
-    /// that of the previous failure.
+    /// Stores a failed connection attempt with its backoff. Logs the failure unless the previous attempt
+    /// failed for the same reason.
     fn failed(&mut self, address: NodeAddress, before: Option<ConnectFailure>, reason: &str) -> String {
         let reason = format!("{address}: {reason}");
         if before.as_ref().is_none_or(|before| before.reason != reason) {

@@ -86,8 +86,8 @@ impl Dialer {
                 tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
             let stream = connect_tls(address, config).await?;
             let greeted = self.greet(to, stream).await;
-            // The alert that reports a removal is trusted only here, after the TLS handshake has
-            // authenticated the node. Before the handshake is complete, anyone could send such an alert.
+            // A TLS alert about this node's removal is trusted only here, after the TLS handshake has
+            // authenticated the peer. Before the handshake is complete, anyone could send such an alert.
             if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
                 self.peers.report_removal(to);
             }

@@ -68,7 +68,7 @@ pub(in crate::cluster) struct ConnectionGuard {
 
 impl ConnectedNodes {
     /// Creates an empty table. `grace` must be longer than the time that it takes to detect a broken
-    /// connection. The receiver gets each node when its last connection closes.
+    /// connection. The returned receiver yields a node's id when that node's last connection closes.
     pub(in crate::cluster) fn new(grace: Duration) -> (Self, mpsc::UnboundedReceiver<NodeId>) {
         let (left, leavers) = mpsc::unbounded_channel();
         let shared = Shared { known: Mutex::default(), left, came: Notify::new(), grace };

@@ -173,7 +173,7 @@ struct Held {
 
 impl Held {
     /// Counts one call towards the connection's limits on calls and octets in flight. The limits here are
-    /// twice as high as those that clients apply themselves.
+    /// twice as high as the client's own limits.
     fn take(in_hand: &Arc<InFlight>, octets: usize) -> Result<Self, Refused> {
         let calls = 1 + in_hand.calls.fetch_add(1, Ordering::Relaxed);
         let all = octets.saturating_add(in_hand.octets.fetch_add(octets, Ordering::Relaxed));
@@ -200,15 +200,15 @@ impl Drop for Held {
 #[derive(Default)]
 pub(in crate::cluster) struct CallOrder(Mutex<Option<Before>>);
 
-/// Place of one call in the order. When the ticket is dropped, the next call may begin, but only after any
-/// earlier calls for which this ticket was still waiting.
+/// Position of one call in the order. Dropping the ticket lets the next call begin. If this ticket was still
+/// waiting for earlier calls, the next call waits for them first.
 pub(in crate::cluster) struct OrderTicket {
     before: Option<Before>,
     after: Option<oneshot::Sender<Option<Before>>>,
 }
 
 /// Resolves when the previous ticket is dropped. If that ticket was cancelled while it was still waiting,
-/// yields its predecessor, which must be awaited next.
+/// yields the cancelled ticket's predecessor, which must be awaited next.
 struct Before(oneshot::Receiver<Option<Before>>);
 
 impl CallOrder {

@@ -1,6 +1,6 @@
 //! Limits unauthenticated connections to the cluster port. The limit is needed because any client can connect
-//! and then send nothing. Above the limit, the oldest connection of the source with the most connections is
-//! evicted, so that nodes can always connect.
+//! and then send nothing. Above the limit, the source with the most connections loses its oldest connection,
+//! so that nodes can always connect.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;

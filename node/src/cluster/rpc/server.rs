@@ -1,5 +1,5 @@
-//! Server of the cluster port: authenticates connections, passes calls from nodes to the request handler, and
-//! passes join requests to `JoinServer`. Only unauthenticated connections are limited in number.
+//! Server of the cluster port. It authenticates connections. Calls from nodes go to the request handler, and
+//! join requests go to `JoinServer`. Only unauthenticated connections are limited in number.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -128,8 +128,8 @@ impl RpcServer {
         }
     }
 
-    /// Selects the TLS configuration by the client's ALPN protocol: node, join request, or a node that knows
-    /// the cluster's secret.
+    /// Selects the TLS configuration by the client's ALPN protocol. There is one protocol each for calls,
+    /// for join requests, and for nodes that authenticate with the cluster's secret.
     async fn handshake(&self, stream: Stream) -> Result<TlsStream<Stream>, String> {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream)
             .await

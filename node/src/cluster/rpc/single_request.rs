@@ -1,5 +1,5 @@
-//! Serves a single HTTP/2 request on a connection, within a timeout. That is all that a client without a
-//! certificate may do.
+//! Serves a single HTTP/2 request on a connection, within a timeout. A client without a certificate may send
+//! only this one request.
 
 use std::convert::Infallible;
 use std::sync::Arc;

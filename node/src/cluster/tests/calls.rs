@@ -268,7 +268,7 @@ async fn calls_in_flight_are_limited() {
     assert!((2..=limits::CALLS_IN_FLIGHT).contains(&most), "{most}");
 }
 
-/// Responds after a delay that some callers do not wait for.
+/// Responds after a delay that exceeds the timeout of some callers.
 struct Late;
 
 #[async_trait]

@@ -189,8 +189,8 @@ async fn certificate_not_yet_valid_uses_previous_one() {
     assert_eq!(live.current().facts, before);
     let shown = folder.credentials_at(ahead).expect("readable").expect("there").facts;
     assert!(shown.is_valid(ahead) && shown != before);
-    // If the previous certificate is missing, the current certificate is renewed, because it is not valid
-    // yet.
+    // The current certificate is not valid yet. Without a previous certificate to fall back on, it is
+    // renewed.
     std::fs::remove_file(data.path().join("cluster/previous.pem")).expect("there");
     live.replace(folder.credentials().expect("readable").expect("there"));
     assert!(renewal.renew_if_due(now).await.expect("renewed"));

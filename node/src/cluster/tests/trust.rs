@@ -234,8 +234,8 @@ async fn duplicate_node_identity_is_reported_to_both() {
     }
 }
 
-/// Returns the error of a handshake with the certificate `live`, in which the client accepts any server
-/// certificate.
+/// Attempts a handshake with the client certificate `live`, and returns the error. The client accepts any
+/// server certificate.
 async fn foreign_handshake(node: &TestNode, live: CurrentCertificate) -> String {
     let builder = ClientConfig::builder_with_provider(crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])

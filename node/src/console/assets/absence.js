@@ -50,7 +50,7 @@ function editor(address, { note, rules, include }) {
   return form({ content, submit, label: t('Save'), class: 'body' });
 }
 
-/** One rule: mail with a text in a field goes to a folder. */
+/** One rule: if the chosen field of a message contains the given text, the message goes to a folder. */
 function rule({ field: where = 'from', contains = '', folder = '' }) {
   const labelled = (label, input) => {
     input.setAttribute('aria-label', label);

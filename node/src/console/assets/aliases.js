@@ -1,4 +1,4 @@
-// The aliases that lead to an account: those that administrators have created, and the account's personal aliases.
+// The aliases of an account: aliases that administrators have created, and the account's personal aliases.
 
 import { get, path, post, remove } from './api.js';
 import { fill, h } from './dom.js';

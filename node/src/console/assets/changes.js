@@ -15,7 +15,7 @@ export function change({ at, actor, client, program, summary, objects, changes, 
     h('dl', { class: 'facts small body' }, changes.map(value), h('dt', {}, t('Client')), h('dd', { class: 'break' }, `${client} ${program}`)));
 }
 
-/** A card with what others have done to an account, and when they have opened its mail. */
+/** A card that shows when other people have changed an account or opened its mail. */
 export function changesByOthers(address) {
   const load = async (after) => {
     const page = await get(path(['audit'], { object: address, after })).catch((error) => {

@@ -7,8 +7,8 @@ import { t } from './i18n.js';
 import { attempt, badge, button, card, cardTitle, changed, confirm, notice, pages, table } from './ui.js';
 
 const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
-// The first match wins, because the User-Agent of Edge also names Chrome, that of Chrome names Safari, and that of
-// Android names Linux.
+// The first match wins. The order matters because a User-Agent contains several names: Edge also sends
+// "Chrome", Chrome also sends "Safari", and Android also sends "Linux".
 const BROWSERS = [['Edg', 'Edge'], ['Firefox', 'Firefox'], ['FxiOS', 'Firefox'], ['Chrome', 'Chrome'], ['CriOS', 'Chrome'], ['Safari', 'Safari']];
 const SYSTEMS = [['Android', 'Android'], ['iPhone', 'iPhone'], ['iPad', 'iPad'], ['Windows', 'Windows'], ['Macintosh', 'Mac'], ['Linux', 'Linux']];
 

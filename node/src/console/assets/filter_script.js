@@ -1,5 +1,6 @@
-// The mail filter that the console writes: an absence note and simple rules. Its first line stores them as JSON, so that
-// the console can read its own script; another script that was active before is included.
+// The Sieve script that the console writes: an absence note and simple rules. The script's first line stores
+// these settings as JSON, so that the console can read them back. If another script was active before, the
+// console's script includes it.
 
 /** Name of the script. */
 export const SCRIPT = 'Sterna console';

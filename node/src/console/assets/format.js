@@ -12,7 +12,7 @@ export function size(octets) {
   return `${number(value, digits)} ${UNITS[unit]}`;
 }
 
-/** Parses a quota as a person types it, such as `5 GB` or `500MB`. Returns `null`, no quota, for an empty text. */
+/** Parses a typed quota, such as `5 GB` or `500MB`. Returns `null` (no quota) if the text is empty. */
 export function readQuota(text) {
   if (!text) return null;
   const found = /^(\d+(?:[.,]\d+)?)\s*([KMGTP]?)(i?)B?$/i.exec(text.trim());

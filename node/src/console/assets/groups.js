@@ -1,4 +1,4 @@
-// Lists of groups: those of a domain, and those that an account owns.
+// Lists the groups of a domain, or the groups that an account owns.
 
 import { get, path, post } from './api.js';
 import { fill, h } from './dom.js';

@@ -20,7 +20,7 @@ export function checkbox(label, name, checked) {
 /** Pause in typing before a search begins, in milliseconds. */
 const SEARCH_PAUSE = 250;
 
-/** A field that calls `search` with its text after a pause in typing, unless another page is opened meanwhile. */
+/** A field that calls `search` with its text after a pause in typing. Leaving the page cancels the call. */
 export function searchInput(search, attributes) {
   const input = h('input', { type: 'search', autocomplete: 'off', ...attributes });
   // Compares URLs as well, because on navigation the URL changes shortly before the page is replaced.
@@ -185,8 +185,8 @@ function row(columns, item) {
 }
 
 /**
- * A list that is read page by page: `load` gets the parameter `after` and returns `items` and `next`. Short pages are
- * followed by further ones until there are enough items.
+ * A list that is read page by page: `load` gets the parameter `after` and returns `items` and `next`. After a
+ * short page, more pages are loaded until there are enough items.
  */
 export function pages({ load, show, empty, least = 40 }) {
   const content = h('div', { 'aria-busy': true });

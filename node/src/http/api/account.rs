@@ -216,9 +216,8 @@ pub(in crate::http) async fn delete(
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Fails if the account is under a legal hold. The directory has its own mark for holds, and checks it when
-/// it deletes the account. This check is still needed, because holds that were set by an older release lack
-/// that mark.
+/// Fails if the account is under a legal hold. The directory also refuses to delete an account that has its
+/// hold mark. This function is still needed, because older releases set holds without that mark.
 pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
     match admin.mail.hold(account.id).await? {
         Some(_) => Err(held_error(&account.address).into()),

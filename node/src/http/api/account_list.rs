@@ -18,9 +18,9 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{AccountDetails, AccountQuery, AccountView, Page};
 use crate::limits;
 
-/// Lists accounts with their storage use. A list of one domain without a search text is sorted by name, any
-/// other list by the age of the accounts. A search returns a short page if it has read many accounts that do
-/// not match.
+/// Lists accounts with their storage use. If the request names a domain and has no search text, the accounts
+/// are sorted by name. Otherwise they are sorted by age. A search returns a short page if it has read many
+/// accounts that do not match.
 pub(in crate::http) async fn search(
     admin: Context,
     caller: Caller,

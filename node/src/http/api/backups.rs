@@ -49,7 +49,7 @@ pub(in crate::http) struct RestoreQuery {
     /// Address of the account.
     #[schemars(with = "AddressText")]
     account: Address,
-    /// Only this mailbox and those below it.
+    /// Only this mailbox and the mailboxes below it.
     folder: Option<String>,
     /// Only the message with this Message-ID.
     message_id: Option<String>,

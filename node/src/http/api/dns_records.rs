@@ -116,8 +116,8 @@ fn spf(mechanism: &str, addresses: &[Network]) -> String {
     format!("v=spf1 {mechanism} {}-all", addresses.collect::<String>())
 }
 
-/// Returns the records by which mail programs find their settings: a CNAME each for Thunderbird and Outlook,
-/// and an SRV record that Outlook uses if the certificate does not cover the names of the CNAME records.
+/// Returns the records by which mail programs find their settings: one CNAME for Thunderbird, one CNAME for
+/// Outlook, and an SRV record. Outlook uses the SRV record if the certificate does not cover the CNAME names.
 fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
     [
         record(format!("autoconfig.{name}"), "CNAME", format!("{host}.")),

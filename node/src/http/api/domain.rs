@@ -284,7 +284,7 @@ async fn check_none_held(admin: &ApiState, name: &DomainName) -> ApiResult<()> {
     }
 }
 
-/// Deletes all accounts of the domain, reports progress and returns their number.
+/// Deletes all accounts of the domain and reports progress. Returns the number of deleted accounts.
 async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress) -> ApiResult<u64> {
     let mut deleted = 0;
     loop {

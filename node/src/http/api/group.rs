@@ -36,8 +36,8 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
-/// Lists the groups that the account owns in its own domain. Pages may be short or empty; the last one has no
-/// `next`.
+/// Lists the groups that the account owns. Only groups in the account's own domain are listed. Pages may be
+/// short or empty; the last one has no `next`.
 pub(in crate::http) async fn of_account(
     admin: Context,
     address: ApiPath<Address>,

@@ -25,7 +25,7 @@ impl SearchText {
 
 /// Returns a page of the items that `is_selected` accepts. `read` returns a page of unfiltered items, given
 /// `after` and a limit. `cursor` returns the value of `after` that continues the list after a given item. The
-/// page ends early if many items were read that are not selected.
+/// page ends early if the search has skipped many items.
 pub(super) async fn select<T, F>(
     (mut after, limit): (Option<String>, Option<usize>),
     read: impl Fn(Option<String>, usize) -> F,

@@ -73,7 +73,7 @@ pub(in crate::http) async fn forget(admin: Context, address: ApiPath<Address>) -
     Ok(Json(Empty {}))
 }
 
-/// Stores those messages of the request that have not been imported into the account before.
+/// Stores the messages of the request. Skips messages that were imported into the account before.
 pub(in crate::http) async fn messages(
     admin: Context,
     path: ApiPath<(Address, u64)>,

@@ -20,8 +20,8 @@ const EXTERNAL_PASSWORD: &str = "this server does not store the password of this
     change it in your organization's directory, or ask an administrator";
 
 /// Changes the password of an account after checking the current one. Ends all other sessions of the account.
-/// Refuses an account that has its password in LDAP or SQL. A new password would override that one, and would
-/// keep working after the user is disabled in the directory.
+/// Refuses an account that has its password in LDAP or SQL. A local password would override the external
+/// password, and would keep working after the user is disabled in the external directory.
 pub(in crate::http) async fn change(
     admin: Context,
     caller: Caller,

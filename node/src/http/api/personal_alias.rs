@@ -51,9 +51,9 @@ pub(in crate::http) async fn create(
     Ok(Created(admin.changed(PersonalAliasView::from(alias)).await))
 }
 
-/// Returns `name` with a random suffix. If accounts could choose any address, they could take the mail of a
-/// former colleague, of the catch-all, or of `admin@`, to which certificate authorities send their
-/// challenges.
+/// Returns `name` with a random suffix. Without the suffix, an account could take over mail that is meant for
+/// a former colleague or for the catch-all. It could also claim `admin@`, to which certificate authorities
+/// send their challenges.
 fn local_part(name: &str) -> ApiResult<String> {
     let most = limits::PERSONAL_ALIAS_NAME_OCTETS;
     if name.len() > most || !name.bytes().all(|octet| octet.is_ascii_alphanumeric()) {

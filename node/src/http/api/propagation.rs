@@ -12,14 +12,14 @@ use crate::http::types::{PendingNodeView, PropagationView, WithPropagation};
 use crate::limits;
 
 impl ApiState {
-    /// Returns the changed object, and on which nodes the change has been applied. In a cluster this waits
+    /// Returns the changed object, and which nodes have applied the change. In a cluster this waits
     /// for the nodes, up to a timeout.
     pub(in crate::http) async fn changed<T: Serialize>(&self, what: T) -> Json<WithPropagation<T>> {
         Json(WithPropagation { what, in_force: self.in_force().await })
     }
 
-    /// Returns on which nodes the latest directory change has been applied; `None` if this server is not part
-    /// of a cluster.
+    /// Returns which nodes have applied the latest directory change; `None` if this server is not part of a
+    /// cluster.
     pub(in crate::http) async fn in_force(&self) -> Option<PropagationView> {
         let membership = self.cluster.as_ref()?;
         let begun = Instant::now();

@@ -27,7 +27,7 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{Page, QueueActionResult, QueueQuery, QueueView};
 use crate::limits;
 
-/// Lists the selected messages. A page ends early if many messages were read that are not selected.
+/// Lists the selected messages. A page ends early if the search has skipped many messages.
 pub(in crate::http) async fn list(
     admin: Context,
     caller: Caller,
@@ -143,8 +143,8 @@ async fn candidates(
     }
 }
 
-/// Replaces those recipients of a message that the query selects, and records the change in the message
-/// trace.
+/// Redirects one message: replaces the recipients that the query selects, and records the change in the
+/// message trace.
 async fn redirect_one(
     admin: &ApiState,
     query: &QueueQuery,

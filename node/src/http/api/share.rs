@@ -69,8 +69,8 @@ pub(in crate::http) async fn update(
     shares_of(&admin, &account).await
 }
 
-/// Removes deleted accounts from the access control lists, and rebuilds the index by which users find what is
-/// shared with them.
+/// Removes deleted accounts from the access control lists. Also rebuilds the index of what is shared with
+/// each user.
 pub(in crate::http) async fn repair(
     admin: Context,
     address: ApiPath<Address>,

@@ -1,5 +1,5 @@
 //! Hides the parts of a message's trace that the caller may not see. Administrators of domains see the parts
-//! that concern their domains. Other accounts see only the parts that concern them.
+//! that concern their domains. Any other account sees only the parts that concern that account.
 
 use std::collections::HashMap;
 

@@ -10,7 +10,7 @@ async fn hold_stops_deletion_that_has_begun() {
     let (directory, address) = (&server.admin.directory, "user@a.example".parse().expect("an address"));
     let user = directory.account_by_address(&address).await.expect("reads").expect("exists");
     server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
-    // This is the last step of a deletion that checked for a hold before the hold was set.
+    // Simulates a race: a deletion found no hold, then the hold was set. This is the deletion's last step.
     let refused = directory.delete_account(user.id).await.expect_err("the hold blocks the deletion");
     assert!(refused.to_string().contains("legal hold"), "{refused}");
     server.ok(Method::DELETE, HOLD, Value::Null).await;

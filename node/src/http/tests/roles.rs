@@ -391,8 +391,8 @@ async fn domain_administrator_stays_in_own_domain() {
     refused(call(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await);
     refused(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["b.example"] })).await);
     done(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["a.example"] })).await);
-    // An administrator of a domain must not be able to take over an account of that domain that has more
-    // rights.
+    // A domain administrator must not be able to take over an account with more rights, even in their own
+    // domain.
     server.ok(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await;
     refused(call(Method::PATCH, user, json!({ "password": "a new password" })).await);
     refused(call(Method::DELETE, user, Value::Null).await);

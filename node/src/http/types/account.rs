@@ -140,7 +140,7 @@ pub struct AccountChange {
     pub recipients_per_day: Option<Option<u32>>,
 }
 
-/// Selects accounts. An account must match everything that is given.
+/// Selects accounts. An account must match all given filters.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccountQuery {

@@ -42,7 +42,7 @@ pub struct AuditValueView {
     pub new: Option<String>,
 }
 
-/// Query of the audit log. An entry must match everything that is given.
+/// Query of the audit log. An entry must match all given filters.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditQuery {

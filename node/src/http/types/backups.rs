@@ -29,8 +29,8 @@ pub struct FailedBackupView {
 pub struct StoredBackupView {
     /// Time of the state that the backup restores, in milliseconds since 1970.
     pub at: i64,
-    /// `good`; `incomplete` if message bodies were already missing when the backup was made; `damaged` if the
-    /// list of its contents cannot be read.
+    /// `good`, `incomplete` or `damaged`. A backup is `incomplete` if message bodies were already missing
+    /// when it was made. It is `damaged` if the list of its contents cannot be read.
     pub state: String,
     /// Number of accounts.
     pub accounts: u64,

@@ -15,8 +15,7 @@ pub struct BrowserSessionView {
     /// When the session ends, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub expires: Timestamp,
-    /// IP address of the login; `null` if the session was started by an earlier release that did not record
-    /// it.
+    /// IP address of the login; `null` for sessions from earlier releases, which did not record the address.
     pub source: Option<String>,
     /// The browser's `User-Agent`.
     pub client: String,

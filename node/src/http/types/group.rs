@@ -103,7 +103,7 @@ pub struct GroupMemberView {
     /// When it was added, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub added: Timestamp,
-    /// Number of days on which the list's mail to this member failed permanently.
+    /// Number of days on which list mail to this member had a hard bounce.
     pub bounces: u32,
     /// Whether delivery to this member is suspended after too many bounces. Adding the member again resumes
     /// delivery.

@@ -38,7 +38,7 @@ impl<'de> Deserialize<'de> for ImportIdView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportLookup {
-    /// Values of `copy` or `source` of messages.
+    /// The ids. Each is the `copy` or `source` value of a message.
     #[schemars(with = "Vec<ImportIdText>")]
     pub ids: Vec<ImportIdView>,
 }
@@ -137,7 +137,7 @@ pub fn flag_names(flags: &Flags) -> Vec<String> {
 }
 
 /// Returns the flags with these names, and the names that are not valid keywords. Ignores unknown system
-/// flags, because only the server that defined them understands them.
+/// flags, because they are specific to the server that defined them.
 pub fn parse_flags<'a>(names: impl IntoIterator<Item = &'a str>) -> (Flags, Vec<&'a str>) {
     let (mut flags, mut invalid) = (Flags { system: SystemFlags::EMPTY, ..Flags::default() }, Vec::new());
     for name in names {

@@ -69,7 +69,7 @@ pub struct CountsView {
     pub oldest: Option<Timestamp>,
 }
 
-/// Selects queued messages. A message must match everything that is given.
+/// Selects queued messages. A message must match all given filters.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueQuery {
@@ -88,7 +88,7 @@ pub struct QueueQuery {
     pub error: Option<String>,
     /// `waiting`, `active` or `held`.
     pub state: Option<String>,
-    /// Applies an action to every message. An action needs this if no other filter is given.
+    /// Applies an action to every message. An action without any other filter requires `all=true`.
     pub all: Option<bool>,
     /// `next` of the previous page.
     pub after: Option<String>,

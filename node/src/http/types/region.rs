@@ -21,8 +21,8 @@ pub struct RegionView {
 pub struct BackupView {
     /// Whether the primary region answers.
     pub primary_available: bool,
-    /// Time since the replica of the directory was last known to be current; `null` if that has not happened
-    /// since the node started.
+    /// Time since the replica of the directory was last known to be current; `null` if the replica has not
+    /// been confirmed as current since the node started.
     pub directory_age_seconds: Option<u64>,
     /// Whether this node is a standby, which keeps a copy of all metadata.
     #[serde(default)]
@@ -34,8 +34,8 @@ pub struct BackupView {
     /// Copy of the message bodies in a bucket of this region; `null` without one.
     #[serde(default)]
     pub bodies: Option<BodyCopyView>,
-    /// Messages that this node holds for the primary region. Those in the state `held` were refused by the
-    /// primary region.
+    /// Messages that this node holds for the primary region. The state `held` means that the primary region
+    /// has refused the message.
     pub messages: CountsView,
 }
 
@@ -94,7 +94,7 @@ pub struct MergeView {
 pub struct MergedCountsView {
     /// Messages that were added, or that would be added in a dry run.
     pub new: u64,
-    /// Messages that this region already has, or had and has deleted since.
+    /// Messages that this region already has or has already deleted.
     pub known: u64,
     /// Messages that were unreadable or were refused. The log gives the reason.
     pub failed: u64,

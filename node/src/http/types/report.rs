@@ -21,7 +21,7 @@ pub struct ReportQuery {
     pub days: Option<u32>,
 }
 
-/// What other systems have reported about the mail that one IP address sent in the name of a domain.
+/// DMARC report totals for one IP address that sent mail in the name of a domain.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DmarcSourceView {
     /// The IP address that sent the mail.
@@ -58,7 +58,7 @@ impl From<DmarcSource> for DmarcSourceView {
     }
 }
 
-/// The connections from other systems to one mail host that had the same result.
+/// TLS report totals for one mail host and one result.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TlsResultView {
     /// `success`, or a result type of RFC 8460 §4.3, such as `certificate-expired`.

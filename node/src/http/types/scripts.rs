@@ -53,7 +53,7 @@ pub struct DomainScriptsChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub before: Option<Option<String>>,
-    /// Name of the script that runs after the scripts of accounts, if those keep the message.
+    /// Name of the script that runs after the account's script, if the account's script keeps the message.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub after: Option<Option<String>>,

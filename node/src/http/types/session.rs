@@ -34,7 +34,7 @@ pub struct SessionView {
     /// When the session ends, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub expires: Timestamp,
-    /// Token that every request that changes something must send in the header `X-CSRF-Token`.
+    /// CSRF token. Every request that changes something must send it in the header `X-CSRF-Token`.
     pub csrf_token: String,
     /// Whether the account must set up a second factor before anything else.
     pub second_factor_needed: bool,
@@ -50,7 +50,7 @@ pub struct RoleView {
     #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
     /// Whether the account may set passwords and forwardings of other accounts, and so read their mail. If a
-    /// request omits this field, an existing role keeps its value, and a new role gets the caller's value.
+    /// request omits this field, an existing role keeps its value, and a new role copies it from the caller.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mail_access: Option<bool>,
 }

@@ -9,8 +9,8 @@ use super::text_schemas::{MailboxText, RightsText};
 /// An entry of an access control list.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ShareView {
-    /// The shared mailbox, or `null` for all mailboxes. The entry also applies to mailboxes below it that
-    /// have no entries of their own.
+    /// The shared mailbox, or `null` for all mailboxes. Child mailboxes inherit the entry, unless they have
+    /// entries of their own.
     #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
     /// Address of a user, or `anyone` for everyone in the domain.

@@ -30,7 +30,7 @@ pub struct TraceStepView {
     pub details: BTreeMap<String, String>,
 }
 
-/// Query of a search. A message must match everything that is given.
+/// Query of a search. A message must match all given filters.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TraceQuery {

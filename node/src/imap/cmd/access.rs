@@ -123,8 +123,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Reads the user's rights on the open mailbox again if an access control list of its account has
-    /// changed. Ends the session if the user may no longer read the mailbox.
+    /// Reloads the user's rights on the open mailbox if an access control list has changed in the account
+    /// that owns the mailbox. Ends the session if the user may no longer read the mailbox.
     pub(crate) async fn update_rights(&mut self) -> CommandResult<()> {
         let Some(selected) = self.session.selected.as_deref().filter(|selected| selected.path.is_shared())
         else {

@@ -77,7 +77,7 @@ fn rights_change(text: &str) -> Result<RightsChange, StatusResponse> {
     })
 }
 
-/// Returns the users that an identifier names, and whether the identifier is negative, which denies rights.
+/// Returns the users that an identifier names, and whether the identifier is negative (denies rights).
 async fn grantee(call: &CommandContext<'_>, identifier: &str) -> CommandResult<(Grantee, bool)> {
     let (name, is_negative) = match identifier.strip_prefix('-') {
         Some(name) => (name, true),

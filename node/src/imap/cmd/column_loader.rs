@@ -136,7 +136,7 @@ impl ColumnLoader<'_> {
             tokio::task::consume_budget().await;
             parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
         }
-        // Summaries of older releases lack the references, so they are read from the header.
+        // Summaries of older releases lack the references, which must then be read from the header.
         let needs_references = columns.iter().any(|column| column.key.kind == ColumnKind::Thread);
         let is_old = |summary: &Summary<'_>| needs_references && summary.references.is_none();
         let old = parsed.iter().filter(|(_, _, summary)| summary.as_ref().is_some_and(is_old));

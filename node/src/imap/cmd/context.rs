@@ -41,7 +41,7 @@ impl CommandContext<'_> {
         self.session.selected().mailbox
     }
 
-    /// Sends the changes of the open mailbox that the node's view already contains.
+    /// Sends the changes of the open mailbox, without refreshing the node's view first.
     pub(crate) async fn send_updates(&mut self, expunges: Expunges) -> CommandResult<()> {
         let is_silent = !self.session.wants_flags();
         match &self.session.selected {
@@ -177,8 +177,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Whether a QRESYNC client has an unreported expunge, but has already seen a higher MODSEQ than that of
-    /// the expunge.
+    /// Whether a QRESYNC client has already seen a MODSEQ above the MODSEQ of an expunge that is still
+    /// unreported.
     pub(crate) fn is_behind(&self) -> bool {
         let is_behind = |selected: &Selected| selected.complete_modseq < selected.client_view.highest_modseq;
         self.session.enabled.qresync && self.session.selected.as_deref().is_some_and(is_behind)

@@ -123,7 +123,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
     }
 }
 
-/// Reports the messages of the set that were expunged since the given MODSEQ (RFC 7162 §3.2.6). `*` includes
+/// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). `*` includes
 /// the UIDs above the last message, because the message with the highest UID may have been expunged.
 async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
     let known = Arc::clone(&call.session.selected().client_view);

@@ -47,8 +47,8 @@ impl IndexedTexts {
         self.0.covered.intersection(uids).len() == uids.len()
     }
 
-    /// Adds to `found` the messages that can be shown to match from the view and the index alone. Returns the
-    /// messages that remain undecided.
+    /// Evaluates the search with only the view and the index, and adds the matching messages to `found`.
+    /// Returns the messages that remain undecided.
     pub(super) async fn decide(
         &self,
         compiled: &CompiledSearch,

@@ -46,7 +46,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, list: List) -> CommandRes
         }
         if !list.returns.status.is_empty() && rights.contains(Rights::READ) {
             // RFC 5819 §2: the STATUS response follows its LIST response. It is omitted for a mailbox that
-            // was deleted meanwhile, and for one that is listed only because of its children (§3).
+            // was deleted meanwhile, and for a mailbox that is listed only because of its children (§3).
             let mailbox = MailboxKey { account, mailbox: mailbox.id };
             match status::respond(call, name.as_str(), mailbox, &list.returns.status).await {
                 Err(CommandError::Refused(_)) | Ok(()) => {}

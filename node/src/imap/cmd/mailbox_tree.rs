@@ -1,5 +1,5 @@
-//! The mailbox names that a user sees: those of the user's own account, and those of other accounts below the
-//! roots `Other Users` and `Shared`.
+//! The mailbox names that a user sees. Besides the user's own mailboxes, these include mailboxes of other
+//! accounts, which appear below the roots `Other Users` and `Shared`.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -39,8 +39,8 @@ impl MailboxNode {
 pub(super) struct MailboxTree(pub(super) BTreeMap<MailboxName, MailboxNode>);
 
 impl MailboxTree {
-    /// Reads the user's mailboxes and subscriptions, and the mailboxes of other accounts if a pattern can
-    /// match them.
+    /// Reads the user's mailboxes and subscriptions. Also reads the mailboxes of other accounts if a pattern
+    /// can match them.
     pub(super) async fn read(call: &CommandContext<'_>, patterns: &[Pattern]) -> CommandResult<Self> {
         let below_root =
             |pattern: &Pattern| [OTHER_USERS, SHARED].iter().any(|root| pattern.may_match_below(root));
@@ -105,8 +105,8 @@ impl MailboxTree {
     pub(super) async fn matching(&self, patterns: &[Pattern]) -> HashSet<&MailboxName> {
         let (mut matching, mut steps) = (HashSet::new(), 0);
         for (name, node) in &self.0 {
-            // Patterns with `*` skip the roots of shared mailboxes and the levels below them that are not
-            // mailboxes, because a client that lists with `*` would try to open those names.
+            // Some names only lead to shared mailboxes and are not mailboxes themselves, such as the roots.
+            // Patterns with `*` skip these names, because a client that lists with `*` would open them.
             let is_level = node.leads_to_others && node.mailbox.is_none();
             for pattern in patterns.iter().filter(|pattern| !is_level || !pattern.matches_all_levels()) {
                 steps += pattern.steps(name.as_str());

@@ -91,8 +91,8 @@ impl MessageLoader<'_> {
                 .await?;
             }
         }
-        // Reads the records that the range read did not return: those of isolated messages, and those of
-        // messages expunged since the client's last update.
+        // The range read does not return isolated messages, or messages that were expunged since the
+        // client's last update. Their records are read here.
         for message in &mut facts {
             if wanted.records && message.record.is_none() {
                 message.record = self.record(message.uid).await?;
@@ -101,8 +101,8 @@ impl MessageLoader<'_> {
         Ok(facts)
     }
 
-    /// Opens, in order, the messages that have a loaded record. The size of the reservation `ahead` limits
-    /// the read-ahead.
+    /// Opens the messages in order, skipping messages without a loaded record. The size of the reservation
+    /// `ahead` limits the read-ahead.
     pub(super) fn octets<'f>(
         &self,
         facts: impl Iterator<Item = &'f LoadedMessage>,

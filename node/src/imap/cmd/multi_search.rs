@@ -49,7 +49,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: &MultiSearch) ->
             Err(Error::NotFound(_)) => continue,
             Err(error) => return Err(error.into()),
         };
-        // A search always works on the session's open mailbox, so `other` temporarily takes the place of that
+        // A search always works on the session's open mailbox, so `other` temporarily replaces the open
         // mailbox. None of the calls below reports changes of the open mailbox.
         let before = call.session.selected.replace(Box::new(other));
         let searched = async {

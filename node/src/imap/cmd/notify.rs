@@ -159,7 +159,7 @@ fn annotations(entries: &[MetadataEntry]) -> Vec<KnownAnnotation> {
     entries.iter().map(known).collect()
 }
 
-/// Remembers which mailbox names the client has changed itself, so that it is not notified of its own
+/// Records the mailbox names that this client has changed, so that the client is not notified of its own
 /// changes.
 pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<RawName>) {
     for raw in names {
@@ -190,7 +190,7 @@ pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec
     }
 }
 
-/// Reports those changes of the open mailbox for which the client has requested notifications.
+/// Reports changes of the open mailbox, but only the events that the client has requested.
 pub(crate) async fn report_open(call: &mut CommandContext<'_>, expunges: Expunges) -> CommandResult<()> {
     call.update_rights().await?;
     call.refresh_and_send_wanted(expunges).await?;

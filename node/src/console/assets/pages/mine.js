@@ -1,4 +1,4 @@
-// The page of every account: password, devices, aliases, absence note, deleted mail, and what has happened to its mail.
+// The logged-in account's own page: password, devices, aliases, absence note, deleted mail and message trace.
 
 import { get, path, put } from '../api.js';
 import { absence } from '../absence.js';

@@ -1,4 +1,4 @@
-// Queued messages: filter them, and act on one or on all that match.
+// Queued messages: a filter, and actions for one message or for all matching messages.
 
 import { get, path, post, remove, work } from '../api.js';
 import { fill, h } from '../dom.js';
