@@ -80,7 +80,7 @@ def deliver(node):
 
 
 def subscribe_and_revoke():
-    """Subscribes with an app password, checks that it sees no other subscriptions, and deletes the password."""
+    """Subscribes with an app password, checks that this login sees no other subscriptions, and deletes the password."""
     browser, headers = urllib.request.build_opener(urllib.request.HTTPCookieProcessor), {"Content-Type": "application/json"}
 
     def api(method, path, body=None):

@@ -7,7 +7,7 @@ import schemathesis
 from hypothesis import strategies as st
 from schemathesis.generation import GenerationMode
 
-# Half of the requests use domains and addresses that are likely to exist. Other requests delete and recreate them.
+# Half of the requests use domains and addresses that are likely to exist. The run also deletes and recreates them.
 label = st.text(string.ascii_lowercase + string.digits, min_size=1, max_size=8)
 domain = st.just("example.test") | st.builds("{}.{}".format, label, st.sampled_from(["test", "example"]))
 local = st.sampled_from(["ann", "bob", "all", "news"]) | st.text(string.ascii_letters + string.digits + "+-_'", min_size=1)

@@ -17,8 +17,8 @@ pub fn first_release() -> Option<PathBuf> {
     path.map(PathBuf::from)
 }
 
-/// Returns the path of the binary of a neighbouring release if `STERNA_OTHER_BIN` names one, otherwise the
-/// path of the binary under test.
+/// Returns the path in `STERNA_OTHER_BIN`, which names the binary of a neighbouring release. If the variable
+/// is not set, returns the path of the binary under test.
 pub fn other_release() -> PathBuf {
     env::var_os("STERNA_OTHER_BIN").map_or_else(|| sterna().to_owned(), PathBuf::from)
 }

@@ -133,7 +133,7 @@ fn self_joining_node(shared: &std::path::Path, port: u16, lines: &str) -> TestSe
     TestServer::prepare(&Options { settings, ..Options::default() })
 }
 
-/// Prepares a node that has joined no cluster and is not started.
+/// Prepares a node that is not in a cluster. Does not start it.
 pub fn node(options: &Options) -> TestServer {
     node_behind(options, |port| port)
 }

@@ -94,8 +94,8 @@ impl RunReport {
 }
 
 impl ExpectedState {
-    /// Adds the report of a run. Returns an error if data was damaged or lost, or has reappeared after its
-    /// removal.
+    /// Adds the report of a run. Returns an error if data was damaged or lost, or if removed data has
+    /// reappeared.
     pub fn settle(&mut self, told: RunReport) -> Result<(), String> {
         if !told.damage.is_empty() {
             return Err(told.damage.join("\n"));

@@ -1,4 +1,4 @@
-//! A copy of a node's data folder, as a backup or a snapshot of its volume contains it.
+//! A copy of a node's data folder. It simulates a backup, or a snapshot of the node's volume.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! A real name server on loopback that is authoritative for everything: names that a test does not add do not
-//! exist.
+//! A real name server on loopback that is authoritative for all names. A name exists only if the test has
+//! added it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -26,7 +26,7 @@ pub struct IdentityProvider {
 }
 
 impl IdentityProvider {
-    /// Creates a provider that does not run yet.
+    /// Creates a provider, but does not start it.
     pub fn create() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let files = certificates::generate(folder.path(), &["localhost"]);

@@ -221,7 +221,7 @@ impl LineClient {
     /// Closes the sending side of the connection.
     pub fn finish_sending(&mut self) {
         let socket = self.socket();
-        // This fails if the server has closed the connection first, which the next read shows.
+        // The shutdown fails if the server has closed the connection first. The next read detects that case.
         let _ = socket.shutdown(Shutdown::Write);
     }
 

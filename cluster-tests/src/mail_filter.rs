@@ -54,7 +54,7 @@ impl MailFilter {
     /// Starts SpamAssassin's spamd without network tests.
     pub fn spamd() -> Self {
         Self::start(|folder, port| {
-            // spamd does not scan mail as root, so its folders must be accessible to another user.
+            // spamd drops root privileges to scan mail, so its folders must be accessible to another user.
             let learned = folder.join("learned");
             fs::create_dir(&learned).expect("a writable folder");
             for (path, mode) in [(folder, 0o755), (&learned, 0o777)] {

@@ -42,9 +42,9 @@ impl Default for ManyConnections {
 }
 
 impl ManyConnections {
-    /// Connects `count` times to `port` of 127.0.0.1, from the `sources` in turn. With `is_greeted` each
-    /// connection waits for a greeting. Each connection then sends the `words` in order, each after the reply
-    /// to the previous one.
+    /// Connects `count` times to `port` of 127.0.0.1, from the `sources` in turn. If `is_greeted` is set,
+    /// each connection waits for a greeting. Each connection then sends the items of `words` in order, and
+    /// waits for a reply between two items.
     pub fn join(
         &mut self,
         port: u16,

@@ -71,7 +71,7 @@ impl Network {
         state.processes.insert(process, place);
     }
 
-    /// Applies a fault from one node to another until [`Self::heal`].
+    /// Applies a fault to the traffic from one node to another, until [`Self::heal`] is called.
     pub fn trouble(&self, from: usize, to: usize, trouble: LinkFault) {
         self.lock().troubles.insert((from, to), trouble);
     }

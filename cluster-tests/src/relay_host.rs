@@ -82,8 +82,8 @@ impl RelayHost {
         Self::start_with(port, &format!("{SENDER}{FAST}transport_maps = inline:{{{routes}}}\n"), "", None)
     }
 
-    /// As [`Self::start_sender`], but Postfix finds the servers by each domain's MX records. It queries this
-    /// name server at port 53.
+    /// As [`Self::start_sender`], but Postfix finds the servers by each domain's MX records. Postfix queries
+    /// `name_server` at port 53.
     pub fn start_sender_with_dns(name_server: Ipv4Addr) -> Option<Self> {
         Self::start_with(25, &(SENDER.to_owned() + BY_MX_RECORDS), "", Some(name_server))
     }
@@ -121,8 +121,8 @@ impl RelayHost {
             postfix.args(["--mount", "sh", "-c", script]).arg(file).arg("postfix");
         }
         run(postfix.arg("-c").arg(relay.path("etc")).arg("start")).succeeded();
-        // Postfix's daemons write to the log through a socket that buffers ten lines. If they fill it before
-        // the logging process has started, they deadlock. So wait until the log works.
+        // Postfix's daemons write to the log through a socket that buffers ten lines. If the buffer fills
+        // before the logging process has started, the daemons deadlock. So wait until the log works.
         wait_for("Postfix's log", || relay.log().contains("daemon started").then_some(()));
         for port in [relay.starttls_port, relay.implicit_port, relay.plain_port] {
             wait_for("Postfix", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());

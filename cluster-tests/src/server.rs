@@ -84,7 +84,7 @@ pub struct Options {
     pub cluster: String,
     /// Additional sections of the configuration.
     pub settings: String,
-    /// Whether the configuration omits the server certificate from the test CA.
+    /// Whether the configuration omits the server certificate that the test CA has issued.
     pub without_certificate: bool,
     /// Data folder; a temporary one by default.
     pub data: Option<PathBuf>,
@@ -349,7 +349,7 @@ impl TestServer {
         text += "[pop3]\n";
         text += &(listen("pop3", Service::Pop3) + &listen("pop3s", Service::Pop3s));
         text += &format!("[http]\n{}", listen("listen", Service::Http));
-        // If the options name a binary, it belongs to an earlier release, which may not know these sections.
+        // A binary named in the options is from an earlier release, and may not support these sections.
         if options.binary.is_none() {
             text += &format!("[managesieve]\n{}", listen("listen", Service::ManageSieve));
             text += &format!("[monitoring]\n{}", listen("listen", Service::Monitoring));

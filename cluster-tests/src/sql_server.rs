@@ -14,7 +14,7 @@ use crate::certificates::{self, Certificates};
 use crate::host::{free_port, wait_for};
 use crate::programs::{run, run_with};
 
-/// Name of the user that may only read.
+/// Name of the read-only user.
 pub const READER: &str = "reader";
 /// Password of [`READER`].
 pub const READER_PASSWORD: &str = "reader word";

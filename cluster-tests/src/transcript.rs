@@ -1,6 +1,6 @@
 //! Plays recorded dialogues of real clients over a real socket.
 //!
-//! `@connect <service> [tls]` opens a connection, `@tls` does the TLS handshake on an open one. Consecutive
+//! `@connect <service> [tls]` opens a connection. `@tls` starts TLS on an open connection. Consecutive
 //! `C:` lines are sent in one piece. `S:` lines are matched one by one, where `*` matches any text; `S: ...`
 //! matches any number of lines up to the line that matches the next `S:` pattern. `{plain:a:b}` stands for
 //! `NUL a NUL b` in base64, and `{base64:a}` for `a` in base64. `#` begins a comment.

@@ -11,7 +11,7 @@ use sterna_cluster_tests::smtp_sink::Sink;
 use crate::support::mail;
 
 const DAY: i64 = 24 * 60 * 60;
-/// A clock jump in seconds that is longer than the period for which the queue retries a message.
+/// A clock jump, in seconds. It is longer than the period for which the queue retries a message.
 const LEAP: i64 = 6 * DAY;
 
 /// Returns the number of attempts for the only message in the queue.

@@ -20,7 +20,7 @@ const PHONE: View = View { width: 390, height: 844, is_dark: true };
 /// An account name that would run a script if the console treated the name as markup.
 const MARKUP: &str = "<img src=x onerror=alert(1)>";
 
-/// A script that lists the problems of a page on a narrow screen and for screen readers.
+/// A script that lists a page's layout problems on a narrow screen, and its problems for screen readers.
 const FAULTS: &str = "const all = (selector) => [...document.querySelectorAll(selector)];
     const ids = all('[id]').map((one) => one.id);
     const fields = all('input:not([hidden]), select, textarea');
@@ -150,7 +150,7 @@ fn check_accounts(server: &TestServer, browser: &Browser) {
     browser.type_into("Search", "CAROL");
     await_absence(browser, MARKUP);
     browser.await_text(&address("carol"));
-    // A search whose timer has not fired yet must not navigate back after a click has opened another page.
+    // A click opens another page while a search's timer is pending. The search must not navigate back.
     // Timers fire in the order of their deadlines, so the check runs after the search's timer.
     let leave = "document.querySelector('[type=search]').dispatchEvent(new Event('input'));
         document.querySelector('main tbody a').click();

@@ -44,7 +44,7 @@ impl Demo {
         }
     }
 
-    /// Waits until the demo reports that it has stopped, and exits with status 0.
+    /// Waits until the demo has reported its shutdown and has exited with status 0.
     fn ends(&mut self) {
         self.expect("Stopped");
         let status = host::wait_for("the demo to exit", || self.child.try_wait().expect("a child"));
@@ -92,7 +92,7 @@ fn demo_message_survives_server_kill() {
 #[test]
 fn demo_stops_on_ctrl_c_from_pipe() {
     let mut demo = Demo::start(&[]);
-    // The demo reads keys only after it has printed everything. It ignores an unknown key before Ctrl-C.
+    // The demo reads keys only after it has printed everything. It must ignore the unknown key `x`.
     demo.keys.write_all(b"x\x03").expect("a pipe");
     demo.ends();
     assert!(demo.shown.iter().any(|line| line.contains("Ready in")), "{:?}", demo.shown);
@@ -115,7 +115,7 @@ fn cluster_demo_survives_loss_of_any_node() {
     demo.ends();
 }
 
-/// Runs the demo's printed command that sends a message. That command spans several lines.
+/// Finds the command for sending a message in the demo's output, and runs it. It spans several lines.
 fn paste_the_first(lines: &[String]) {
     let start = lines.iter().position(|line| line.contains("printf")).expect("a command to paste");
     let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("a last line");

@@ -1,5 +1,5 @@
-//! How the checks of incoming mail affect mail that aliases, accounts, scripts and groups forward to another
-//! server.
+//! Tests how the checks of incoming mail affect forwarding to another server. The mail is forwarded by
+//! aliases, accounts, scripts and groups.
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
@@ -15,7 +15,7 @@ const STRICT: &str = "x@strict.test";
 /// A sender whose domain has no SPF or DMARC records.
 const PLAIN: &str = "x@plain.test";
 
-/// A server with these addresses, and the server of `far.test`:
+/// A Sterna server, and the remote server of `far.test`. The Sterna server has these addresses:
 ///
 /// - `ann` only forwards, by her settings
 /// - `bob` only forwards, by his script
@@ -53,7 +53,7 @@ impl Forwarder {
         Self { server, sink: Sink::accepting(remote, port), _names: names }
     }
 
-    /// Sends a message to one address, and returns the last word of the reply: its id.
+    /// Sends a message to one address, and returns the message's id, which ends the reply.
     fn send(&self, sender: &str, to: &str, reply: &str) -> String {
         let mut wire = mail::greet(&self.server);
         wire.ask(&format!("MAIL FROM:<{sender}>"), "250");
@@ -114,8 +114,8 @@ fn junk_is_never_forwarded() {
     assert_eq!(["ann", "bob", "eve"].map(|account| forwarder.counts(account)), [[0, 3], [0, 1], [0, 1]]);
     ids.iter().for_each(|id| forwarder.assert_traced(id, "not_forwarded"));
 
-    // Junk for an address without a mailbox is held for an administrator, even if it has no sender that could
-    // get a report.
+    // Junk for an address without a mailbox is held for an administrator. This also applies if the message
+    // has no sender that could get a report.
     let id = forwarder.send(FORGED, "away", "250");
     forwarder.send("", "away", "250");
     forwarder.send(FORGED, "club", "250");
@@ -135,7 +135,8 @@ fn clean_forward_is_not_held_with_junk() {
     server.cli(&["domain", "add", "picky.test"]);
     server.cli(&["domain", "set", "picky.test", "--rule", "junk header Subject: offer"]);
     server.cli(&["group", "add", &address("club"), "--owner", &address("bob"), "--member", "club@far.test"]);
-    // An alias, a script and a group each lead to the same address as an alias for which the message is junk.
+    // Each message has two recipients that forward to the same address. It is junk for the first recipient,
+    // an alias in `picky.test`. The second recipient is in turn an alias, a script and a group.
     let (names, mut wire) = (["away", "bob", "club"], mail::greet(server));
     for name in names {
         server.cli(&["alias", "add", &format!("{name}@picky.test"), &format!("{name}@far.test")]);

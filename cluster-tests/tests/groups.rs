@@ -100,8 +100,8 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     wait_for("the right to send", || send_as_team().starts_with("250").then_some(()));
     assert!(send(&server, ("x@else.test", &team), hello).starts_with("550"));
 
-    // If the message has other recipients, the group gets `452`, because the server could otherwise not
-    // refuse the message for the group alone.
+    // If the message has other recipients, RCPT for the group gets `452`. The group needs a transaction of
+    // its own, because the reply to DATA cannot refuse the message for one recipient only.
     let mut wire = mail::greet(&server);
     wire.ask("MAIL FROM:<x@else.test>", "250");
     wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");

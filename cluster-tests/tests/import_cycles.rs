@@ -1,6 +1,6 @@
 //! Rule for the source tree: no files import each other, directly or through others. Tests are exempt, and so
-//! are `mod.rs` and `lib.rs`: an item that they re-export counts as imported from the file that defines the
-//! item.
+//! are `mod.rs` and `lib.rs`. An item that `mod.rs` or `lib.rs` re-exports counts as imported from the file
+//! that defines the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,7 +93,7 @@ fn declared<'a>(declaration: &[&'a str], is_public: bool) -> Vec<UsedPath<'a>> {
     found
 }
 
-/// Returns the paths that the code declares with `use` or writes in full.
+/// Returns the paths in the code's `use` declarations, and the qualified paths in the rest of the code.
 fn used_paths(code: &str) -> Vec<UsedPath<'_>> {
     let tokens = tokens(code);
     let (mut rest, mut before, mut found) = (&tokens[..], ";", Vec::new());

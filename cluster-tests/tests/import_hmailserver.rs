@@ -79,7 +79,7 @@ fn rules_filter_mail_and_replace_no_script() {
     assert!(import().contains("\"own\" stays the active one") && script().contains("offer"));
     assert_eq!(scene.active_script().as_deref(), Some("own"));
 
-    // Recreate the state that an import leaves if it is killed before it activates the script.
+    // Simulate an import that was killed before it activated the script.
     scene.server.cli(&["sieve", "activate", ANN]);
     let empty =
         "# Rules from hMailServer. No import replaces them after an edit. Checksum af1349b9f5f9a1a6\r\n";

@@ -107,7 +107,7 @@ fn four_sql_schemas_give_the_same_directory() {
         mail::command(&mut wire, &format!("LOGIN {ann} \"correct horse\""));
     }
 
-    // An imported alias must not turn an account that has mail into one that only forwards.
+    // If an account has mail, an imported alias must not turn it into an account that only forwards.
     mail::send_text(server.port(Service::Mx), "ann@ispmail.test", "kept", "Hello.").expect("accepted");
     let import = |text: &str| run_with(&mut server.command(&["alias", "import", "-"]), text.as_bytes());
     let refused = import("ann@ispmail.test far@elsewhere.test\n").failed();

@@ -1,5 +1,5 @@
-//! Tests third-party JMAP clients on the public HTTPS port, and an account that is used by JMAP and IMAP at
-//! the same time.
+//! Tests third-party JMAP clients on the public HTTPS port. Also tests one account with JMAP and IMAP at the
+//! same time.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Backups of a running server in a bucket, and restores from them, compared message by message.
+//! Backs up a running server to a bucket, restores the backups, and compares the mail message by message.
 
 use std::path::Path;
 use std::process::Command;
@@ -146,7 +146,7 @@ fn backups_under_load_restore_each_moment() {
     support::deliver(&server, "bob", "after the restore");
     wait_for("the new message", || (support::count(&server, "bob") == count + 1).then_some(()));
 
-    // Verification names a damaged object.
+    // The verification must report a damaged object by name.
     let object = first_file(&s3.folder(BUCKET).join("segments"));
     let mut octets = std::fs::read(&object).expect("reads");
     octets[100] ^= 1;

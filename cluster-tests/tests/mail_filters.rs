@@ -80,7 +80,7 @@ fn clamav_finds_malware() {
     assert!(send(&server, "Hello.").starts_with("250"));
     let reply = send(&server, MALWARE);
     assert!(reply.starts_with("550 5.7.1 Message refused by policy (malware)"), "{reply}");
-    // clamd closes the connection while it receives a message that is too large.
+    // If a message is too large, clamd closes the connection in the middle of the transfer.
     assert!(send(&server, &"long\r\n".repeat(1 << 20)).starts_with("250"));
     wait_for_header(&server, "INBOX", 2, "clamd-not-scanned=0.0");
     drop(filter);

@@ -169,8 +169,8 @@ fn killed_maildir_import_continues_without_duplicates() {
     let Some(dovecot) = start_dovecot() else { return };
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
-    // The import opens each folder twice: first to count the messages, then to copy them. A named pipe in
-    // place of this file stalls the import the second time.
+    // The import opens each folder twice: first to count the messages, then to copy them. Replace the
+    // keywords file with a named pipe, which stalls the import when it opens the folder the second time.
     let keywords = dovecot.maildir("old").join("dovecot-keywords");
     let text = std::fs::read(&keywords).expect("INBOX has keywords");
     std::fs::remove_file(&keywords).expect("removed");

@@ -1,6 +1,6 @@
 //! `sterna migrate`: from a single server to a cluster of three with a bucket, and from a bucket back to a
-//! folder. All numbers that clients know are kept. Also tested are the errors for wrong commands, and faults
-//! during a migration.
+//! folder. UIDs and all other numbers that clients know must be kept. The tests also cover faults during a
+//! migration, and the errors for wrong commands.
 
 use std::fs;
 use std::process::Command;
@@ -200,8 +200,8 @@ fn killed_migration_completes_when_repeated() {
     let before = seen(&old);
     stop(&mut old);
     let mut new = TestServer::prepare(&on_one_machine());
-    // Each run is killed one stage later: before it has written anything, and then once the new metadata, the
-    // ownership marker, the first long body and the first segment exist.
+    // Kill the first run before it has written anything. Kill each further run one stage later. The stages
+    // are: the new metadata, the ownership marker, the first long body, and the first segment.
     let holds = |folder: &str| {
         let mut files = fs::read_dir(new.data().join(folder)).into_iter().flatten();
         files.next().is_some()

@@ -1,5 +1,6 @@
-//! Health checks: a node is ready only while commits work, and otherwise gives the reason. Metrics: they
-//! count what happened, and the alerts and the dashboard use only metrics that exist.
+//! Tests health checks and metrics. A node must be ready only while commits work, and must otherwise report
+//! the reason. The metrics must count what happened. The alerts and the dashboard may use only metrics that
+//! exist.
 
 use std::collections::BTreeSet;
 use std::fs;

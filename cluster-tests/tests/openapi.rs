@@ -27,7 +27,7 @@ fn answers_match_openapi_document() {
 
 /// Schemathesis derives valid and invalid requests from the OpenAPI document that the server returns, and
 /// compares the answers with that document. Some requests name other servers, so the test runs on a host that
-/// cannot reach any.
+/// cannot reach other hosts.
 #[test]
 fn schemathesis_finds_nothing() {
     if !python_finds("schemathesis") {

@@ -26,7 +26,7 @@ fn unavailable_mx_falls_back_to_next() {
         names.add_mx(domain, 10, &format!("mx10.{domain}"));
         names.add_address(&format!("mx10.{domain}"), first);
         names.add_address(&format!("mx20.{domain}"), second);
-        // No server listens at the first address, or it rejects connections temporarily.
+        // At the first address, either no server listens or the server rejects connections temporarily.
         let _busy = is_busy.then(|| Sink::overloaded(first, port));
         let sink = Sink::accepting(second, port);
         let server = server(&names, port);
@@ -154,7 +154,7 @@ fn redirected_messages_reach_their_new_recipients() {
     names.add_address("right.test", remote);
     let sink = Sink::accepting(remote, port);
     mail::submit(&server, "ann", &["x@wrong.test", "y@wrong.test"], "Subject: redirected\r\n\r\nHello.\r\n");
-    // The command skips an entry that is being delivered, so it may have to be repeated.
+    // Retry the command, because it skips an entry that is being delivered.
     let redirect = |options: &[&str]| {
         wait_for("a redirected message", || {
             let said = server.cli(&[&["queue", "redirect"], options].concat()).stdout;

@@ -1,4 +1,4 @@
-//! The commands of the README set up a new server and a domain for which `sterna doctor` finds no problem.
+//! Runs the README's commands to set up a new server and a domain. `sterna doctor` must then find no problem.
 
 use std::fs;
 use std::net::Ipv4Addr;

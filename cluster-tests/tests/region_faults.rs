@@ -1,7 +1,7 @@
 //! Faults of a single backup node: its disk is full, or its promotion is interrupted.
 //!
-//! `STERNA_PROMOTION_CUTS` sets the number of points at which a promotion is interrupted, spread over all its disk
-//! actions. `STERNA_PROMOTION_CUT_AT` selects a single one.
+//! `STERNA_PROMOTION_CUTS` sets the number of interruption points, which are spread over all disk actions of
+//! a promotion. `STERNA_PROMOTION_CUT_AT` selects a single point.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};

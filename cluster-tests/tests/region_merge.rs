@@ -1,5 +1,5 @@
-//! A primary region that was cut off accepts mail alone, while the other region is promoted. The mail of the
-//! former primary region is merged later.
+//! The primary region is cut off and keeps accepting mail. Meanwhile the other region is promoted. The mail
+//! of the former primary region is merged later.
 
 use sterna_cluster_tests::cluster::node_behind;
 use sterna_cluster_tests::dns::NameServer;

@@ -117,7 +117,7 @@ fn mail_arrives_once_after_loss_of_primary_region() {
     let (arrived, log) = (subjects(&cluster.nodes[1]), sender.log());
     let missing = (0..count).find(|number| !arrived.contains_key(&subject(*number)));
     assert_eq!((missing, arrived.len()), (None, count));
-    // Postfix sends a message again if a node was killed before its reply.
+    // Postfix sends a message again if a node was killed before it replied.
     let repeated = arrived.values().sum::<usize>() - count;
     let without_reply = log.matches("message may be sent more than once").count();
     assert!(repeated <= without_reply, "{repeated} duplicates, {without_reply} lost replies");
@@ -166,7 +166,7 @@ fn both_regions_judge_spam_alike() {
         Options { name_server: Some(names.address()), settings, ..usual }
     });
     primary.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: urgent"]);
-    // Junk stays in the account, although the account is set to forward without a copy.
+    // Junk stays in the account, although the account is set to forward mail without keeping a copy.
     primary.cli(&["account", "set", &address("ann"), "--forward", "ann@far.test", "--no-copy"]);
     send_forged(&primary);
     send_forged(&backup);

@@ -20,8 +20,8 @@ use sterna_cluster_tests::smtp_sink::Sink;
 
 use crate::support::mail;
 
-/// For each kind of certificate, the expected result of a delivery to its host: without a policy, with
-/// MTA-STS, and with DANE.
+/// Expected results of a delivery, for each kind of host certificate. The three results are: without a
+/// policy, with MTA-STS, and with DANE.
 const EXPECTED: [(&str, [&str; 3]); 4] = [
     (
         "valid",
@@ -70,7 +70,7 @@ fn result(server: &TestServer, recipient: &str) -> String {
 #[test]
 fn certificates_of_remote_hosts_count_where_policies_require_them() {
     if !rustix::process::geteuid().is_root() {
-        return; // Postfix and Exim start as root only.
+        return; // Only root can start Postfix and Exim.
     }
     let (authority, folder) = (Authority::default(), tempfile::tempdir().expect("a temporary folder"));
     // Exim reads the files as a user of its own.

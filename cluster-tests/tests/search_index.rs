@@ -31,8 +31,8 @@ const KEYS: [&str; 14] = [
     "TEXT \"\"",
 ];
 
-/// Returns 300 messages as the literals of one APPEND. They contain too much text for their index to be
-/// stored with the metadata.
+/// Returns 300 messages as the literals of one APPEND. They contain so much text that their index is too
+/// large to be stored with the metadata.
 fn messages() -> String {
     let mut literals = String::new();
     for number in 0..MESSAGES {

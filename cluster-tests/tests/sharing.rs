@@ -53,7 +53,7 @@ fn team_reads_and_sends_from_its_mailbox() {
         mail::command(&mut ann, sent).contains(&expected.to_owned()).then_some(())
     });
 
-    // The mail program appends its own copy of the sent message, which must not become a duplicate.
+    // The mail program appends its own copy of the sent message. This must not create a duplicate.
     mail::command(&mut ann, "SELECT Shared/support@example.test/Sent");
     let fetched = mail::command(&mut ann, "FETCH 1 BODY.PEEK[HEADER.FIELDS (MESSAGE-ID)]");
     let id = fetched.iter().find(|line| line.starts_with("Message-ID")).expect("a Message-ID");

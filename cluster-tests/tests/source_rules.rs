@@ -135,10 +135,10 @@ const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/mailstore/commands/import.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/replace.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/retain.rs", "SAVEDATE"),
-    ("storage/src/mailstore/commands/mailboxes.rs", "UIDVALIDITY, which ascends in any case"),
+    ("storage/src/mailstore/commands/mailboxes.rs", "UIDVALIDITY, which always increases"),
     (
         "storage/src/bodies/objects/capabilities.rs",
-        "age of objects left by a bucket check, which the bucket dates; never applies to mail",
+        "age of a bucket check's leftover objects, by the bucket's timestamps; never for mail",
     ),
     ("storage/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/src/backup/state.rs", "when a backup failed, for display"),

@@ -33,7 +33,7 @@ pub(crate) struct Options {
     pub(crate) peers: Vec<PeerKind>,
     /// Duration of each run that is limited by time.
     pub(crate) seconds: f64,
-    /// Whether to use short runs and little data, which only tests that the benchmark works.
+    /// Whether to use short runs and little data. This mode only checks that the benchmark works.
     pub(crate) is_quick: bool,
     /// Folder for the data of all servers.
     pub(crate) folder: PathBuf,

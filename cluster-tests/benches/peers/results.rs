@@ -73,8 +73,8 @@ impl BenchResults {
         medians.reduce(|best, other| if (other.1 > best.1) == figure.more_is_better() { other } else { best })
     }
 
-    /// Returns the ratio of Sterna's median to the median of the best peer or of another figure, depending on
-    /// the target. Also returns the name of that peer or figure.
+    /// Divides Sterna's median by the best peer's median. If the target names another figure, divides by
+    /// Sterna's median for that figure instead. Returns the ratio and the name of the peer or figure.
     pub(crate) fn ratio(&self, figure: &Figure) -> Option<(f64, &'static str)> {
         let own = self.spread(figure.key, OWN)?.median;
         let (other, name) = match figure.goal {

@@ -8,7 +8,7 @@ use crate::errors::{self, Code};
 /// Maximum length of a value.
 pub(crate) const VALUE_OCTETS: usize = 100_000;
 
-/// An operation on the value that the key has at commit time.
+/// An atomic operation. It applies to the key's value at commit time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
     Add,

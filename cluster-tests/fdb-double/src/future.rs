@@ -78,7 +78,7 @@ impl Future {
         callback();
     }
 
-    /// Cancels the future, which makes it fail unless it already has a result.
+    /// Cancels the future. The future then fails, unless it already has a result.
     pub(crate) fn cancel(self: Arc<Self>) {
         if self.result.get().is_none() {
             network::spawn(move || self.complete(Err(errors::OPERATION_CANCELLED)));

@@ -60,7 +60,7 @@ impl Options {
         Ok(())
     }
 
-    /// Sets a database option by its number: the default for the database's transactions.
+    /// Sets a database option by its number. Database options are defaults for the database's transactions.
     pub(crate) fn set_default(&mut self, option: u32, value: &[u8]) -> Result<(), Code> {
         match option {
             20 => self.most_watches = number(value, 0..=1_000_000)? as usize,

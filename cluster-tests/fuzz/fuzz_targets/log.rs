@@ -201,7 +201,7 @@ impl Story {
     }
 
     /// Closes the log and opens it again. If `disk` is given, the log is opened on that disk, which holds
-    /// what a crash has left.
+    /// the state after a crash.
     fn reopen(&mut self, disk: Option<SimulatedDisk>) {
         self.log = None;
         self.disk = disk.unwrap_or_else(|| self.disk.clone());

@@ -84,8 +84,8 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
     let _ = (received::received_count(section), authors::authors(section));
 }
 
-/// Checks that every section that a client can request is within the message, at the position that the parsed
-/// structure gives for its part.
+/// Checks every section that a client can request. Each must be within the message, at the position of its
+/// part in the parsed structure.
 fn sections(message: &[u8], structure: &Structure<'_>) {
     let length = message.len() as u64;
     let within = |section: &Section| {

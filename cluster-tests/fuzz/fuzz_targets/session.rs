@@ -27,8 +27,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// Number of sessions after which the store is replaced, because the store keeps everything that was ever
-/// written.
+/// Number of sessions after which the store is replaced. It must be replaced because it keeps everything that
+/// was ever written.
 const SESSIONS: u32 = 500;
 
 /// Messages in every INBOX.

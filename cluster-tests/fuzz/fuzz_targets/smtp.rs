@@ -213,8 +213,8 @@ impl Dialogue {
         }
     }
 
-    /// Checks that a message has valid line endings, contains no NUL and is within the limit. If it was sent
-    /// by DATA, it must equal the sent text without dot-stuffing.
+    /// Checks that a message has valid line endings, contains no NUL and is within the size limit. A message
+    /// sent by DATA must equal the sent text without dot-stuffing.
     fn check_message(&self, message: &[u8], text: Option<&[u8]>) {
         assert!(message.len() <= message_octets(self.policy));
         assert!(!message.contains(&0));

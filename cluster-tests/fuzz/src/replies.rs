@@ -1,4 +1,4 @@
-//! Checks that clients can parse what a server sends, without any of the server's own code.
+//! Checks that clients can parse what a server sends. The checks use none of the server's own code.
 
 /// Checks SMTP replies (RFC 5321 §4.2): lines of a code, a separator and text, ended by CRLF, at most 512
 /// octets each. All lines of a reply have the same code, and only the last line has a space after the code.
@@ -7,7 +7,7 @@ pub fn smtp(output: &[u8]) -> Vec<u16> {
     let mut codes = Vec::new();
     let mut open: Option<u16> = None;
     for line in lines(output) {
-        assert!(line.len() + 2 <= 512, "a reply line of {} octets", line.len() + 2);
+        assert!(line.len() + 2 <= 512, "a reply line is too long: {} octets", line.len() + 2);
         assert!(line.iter().all(|octet| !octet.is_ascii_control()), "{}", line.escape_ascii());
         assert!(line.len() >= 4 && line[..3].iter().all(u8::is_ascii_digit), "{}", line.escape_ascii());
         assert!((b'2'..=b'5').contains(&line[0]), "{}", line.escape_ascii());
@@ -208,11 +208,11 @@ impl ImapClient {
             b"EXISTS" => self.exists = number,
             b"RECENT" => assert!(number <= self.exists),
             b"EXPUNGE" => {
-                assert!((1..=self.exists).contains(&number), "EXPUNGE of {number} of {}", self.exists);
+                assert!((1..=self.exists).contains(&number), "EXPUNGE {number}, EXISTS {}", self.exists);
                 self.exists -= 1;
             }
             b"FETCH" => {
-                assert!((1..=self.exists).contains(&number), "FETCH of {number} of {}", self.exists);
+                assert!((1..=self.exists).contains(&number), "FETCH {number}, EXISTS {}", self.exists);
                 fetch_items(rest);
             }
             // UIDFETCH names the message by UID, so there is no sequence number to check.
@@ -222,7 +222,7 @@ impl ImapClient {
     }
 }
 
-/// Returns the length of the first response, which ends with its first line that announces no literal.
+/// Returns the length of the first response. A response ends with its first line that announces no literal.
 /// Returns `None` if the response is incomplete.
 fn response_length(said: &[u8]) -> Option<usize> {
     let mut at = 0;

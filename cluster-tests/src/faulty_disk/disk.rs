@@ -32,7 +32,7 @@ impl Disk {
     }
 
     /// Returns the mount point. Only child processes may access it. The test's own process serves the FUSE
-    /// requests, so it would deadlock.
+    /// requests, so an access from that process would deadlock.
     pub fn path(&self) -> &Path {
         self.folder.path()
     }
@@ -49,8 +49,7 @@ impl Disk {
         plan: DiskFaults,
         start: impl FnOnce(&Path) -> io::Result<Child>,
     ) -> io::Result<Child> {
-        // Hold the lock until the program's process id is known, so that the program's requests wait until
-        // then.
+        // Hold the lock, so that the program's requests wait until its process id is known.
         let mut state = self.state.lock();
         let child = start(self.path())?;
         state.begin(plan, Pid::from_child(&child));

@@ -1,5 +1,5 @@
-//! Answers the kernel's FUSE requests from a volume. The kernel caches nothing: every read and write reaches
-//! this module.
+//! Serves a volume through the kernel's FUSE interface. The kernel caches nothing: every read and write
+//! reaches this module.
 
 use std::ffi::OsStr;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Server {
         })
     }
 
-    /// Handles a request at once or, if the disk is frozen, when it is unfrozen.
+    /// Handles a request at once or, if the disk is frozen, when the disk is unfrozen.
     fn handle(&self, request: impl FnOnce(&Self) + Send + 'static) {
         let mut state = self.0.lock();
         if let Some(held) = &mut state.held {

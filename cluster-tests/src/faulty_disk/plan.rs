@@ -45,8 +45,8 @@ impl Action {
 /// How an action fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
-    /// The action returns an error and has no effect. If it is a sync, the data that it should have written
-    /// is lost.
+    /// The action returns an error and has no effect. A failed sync also loses the data that it should
+    /// have written.
     Error(Errno),
     /// Only half of the data is written. If the fault repeats, the following writes return this error.
     Short(Errno),

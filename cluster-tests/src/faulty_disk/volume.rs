@@ -212,8 +212,8 @@ impl Volume {
         }
     }
 
-    /// Makes the names in the folder durable. Does the same for every folder that shares an unsynced rename
-    /// with this folder.
+    /// Makes the names in the folder durable. If an unsynced rename moved a name between this folder and
+    /// another folder, also makes the other folder's names durable.
     pub(super) fn sync_folder(&mut self, folder: Inode) -> Result<(), Errno> {
         self.folder(folder)?;
         let mut folders = BTreeSet::from([folder]);

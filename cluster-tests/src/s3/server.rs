@@ -126,7 +126,7 @@ async fn accept(listener: TcpListener, service: S3Service, plan: Arc<S3Faults>) 
     }
 }
 
-/// Configures the socket so that it sends responses without delay, and resets the connection when it is
+/// Configures the socket to send responses without delay, and to reset the connection when the socket is
 /// dropped.
 fn set_up(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;

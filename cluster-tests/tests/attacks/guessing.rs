@@ -11,8 +11,8 @@ use sterna_cluster_tests::server::{PASSWORD, Service, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 
-/// Attempts per thread. Most of them hit a lockout or use a password that is known to be wrong, as happens
-/// after a few minutes of any such attack.
+/// Attempts per thread. Most attempts hit a lockout or repeat a password that is known to be wrong. Any such
+/// attack reaches that state after a few minutes.
 const TRIES_OF_A_THREAD: usize = 2_500;
 const THREADS: usize = 8;
 /// Accounts that log in meanwhile.
@@ -103,8 +103,8 @@ fn password_guessing_does_not_block_other_logins() {
                 running.fetch_sub(1, Ordering::Relaxed);
             });
         }
-        // `ACCOUNTS` includes the attacked account. No account may be locked out, at its usual address or at
-        // a new one.
+        // `ACCOUNTS` includes the attacked account. Every account must still be able to log in, both from its
+        // usual IP address and from a new one.
         let (mut at_home, mut elsewhere) = (Vec::new(), Vec::new());
         while running.load(Ordering::Relaxed) > 0 {
             for (home, account) in ACCOUNTS.into_iter().enumerate() {

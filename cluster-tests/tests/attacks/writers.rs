@@ -77,7 +77,7 @@ fn oversized_literals_are_rejected_within_memory_limit() {
     let fixture = AttackFixture::begin("endless literals", IN_THE_CLEAR);
     let before = fixture.process.resident_octets();
     let chunk = vec![b'x'; 64 * 1024];
-    // The first literal is too large for APPEND and does not wait for `+`, so the server reads and discards
+    // The first literal is too large for APPEND. It is non-synchronizing, so the server reads and discards
     // it. The second literal is so large that the server closes the connection.
     for (command, closes) in [("a APPEND INBOX {100000000+}", false), ("a APPEND INBOX {4000000000+}", true)]
     {

@@ -65,8 +65,8 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
     server.run();
     let is_rewritten = || (!segments(s3).is_subset(&before)).then_some(());
     wait_within(COLLECTED_WITHIN, "a rewritten segment", is_rewritten);
-    // Before it stops, the server finishes the collection run that rewrites segments. The last step of that
-    // run deletes objects.
+    // The server finishes the current garbage collection run before it stops. That run first rewrites
+    // segments, and deletes objects as its last step.
     stop(server);
 }
 

@@ -1,5 +1,5 @@
-//! The bucket check, which finds out which cluster a bucket belongs to and which features it supports. The
-//! check runs at the start and later, and its errors name the cause.
+//! Tests the bucket check, which determines the cluster that owns a bucket and the bucket's features. The
+//! check runs at startup and again later. Its errors must name the cause.
 
 use std::time::Duration;
 

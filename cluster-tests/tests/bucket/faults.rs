@@ -59,7 +59,7 @@ async fn bucket_requests_survive_every_fault() {
         met(RequestKind::Delete);
         assert_eq!(fixture.objects(), 0, "{fault:?}");
     }
-    // If the response to the creation of an upload was lost, no process knows that upload, and it stays open.
+    // An upload stays open if the response to its creation is lost, because no process knows its id.
     // Such an upload has no parts and costs nothing.
     assert!(fixture.server.open_uploads() <= 2, "{}", fixture.server.open_uploads());
 }

@@ -21,7 +21,7 @@ const MESSAGES: usize = 600;
 /// Size of each message before its encoding.
 const OCTETS: usize = 4_000;
 const ACCOUNTS: [&str; 8] = ["ann", "bob", "cyd", "dan", "eve", "fay", "gus", "hal"];
-/// Connections that deliver at the same time, on all nodes together.
+/// Connections that deliver at the same time, in total over all nodes.
 const SENDERS: usize = 24;
 
 #[test]

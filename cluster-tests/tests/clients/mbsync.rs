@@ -1,5 +1,5 @@
-//! mbsync in both directions: uploads a thousand messages, synchronises flags and deletions, and then has
-//! nothing left to do.
+//! Runs mbsync in both directions. It uploads a thousand messages, and synchronises flags and deletions. A
+//! further run must change nothing.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -49,8 +49,8 @@ fn offlineimap_syncs_changes_in_both_directions() {
     let inbox = folder.path().join("mail/INBOX");
     assert_eq!(files(&inbox).len(), 2);
 
-    // Locally the first message is read and a new one is written. On the server the second message is
-    // deleted.
+    // Locally, mark the first message as read and add a new message. On the server, delete the second
+    // message.
     let first = files(&inbox).into_iter().find(|name| name.contains("U=1")).expect("the first message");
     let (name, _) = first.split_once(":2,").unwrap_or((&first, ""));
     let from =

@@ -116,15 +116,15 @@ fn joined_by_a_fourth(leave: impl FnOnce(&mut TestServer)) -> (TestCluster, Test
     (cluster, fourth, bodies)
 }
 
-/// Checks that a node that leaves and comes back follows a new leader, even though that leader joined the
-/// cluster while the node was away.
+/// Lets a node leave and come back. Checks that the node then follows a new leader that joined the cluster
+/// while the node was away.
 fn follows_a_newcomer(leave: impl FnOnce(&mut TestServer), come_back: impl FnOnce(&mut TestServer)) {
     let (mut cluster, fourth, _bodies) = joined_by_a_fourth(leave);
     cluster.nodes[0].cli(&["cluster", "transfer", "4"]);
     come_back(&mut cluster.nodes[2]);
     deliver(&cluster.nodes[2], "ann", "it knows the new one");
     assert_has(&fourth, "ann", &["it knows the new one".into()]);
-    wait_for("the returned node to follow the new leader", || {
+    wait_for("the returning node to follow the new leader", || {
         let status = cluster.status(2);
         let groups = status["groups"].as_array().expect("groups").clone();
         groups.iter().all(|group| group["role"] == "follower" && group["leader"] == 4).then_some(())

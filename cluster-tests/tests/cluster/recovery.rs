@@ -105,8 +105,7 @@ fn old_copy_gets_no_vote_without_quorum() {
 fn cluster_of_old_copies_waits_for_recovery() {
     let mut cluster = TestCluster::start(&["ann"]);
     deliver(&cluster.nodes[0], "ann", "before");
-    // A majority has stored the message. Make sure that the node that will recover the cluster is part of
-    // that majority.
+    // Only a majority is sure to have the message. Wait until the node that will recover the cluster has it.
     assert_has(&cluster.nodes[1], "ann", &["before".into()]);
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     let copies = cluster.nodes.each_ref().map(DataCopy::of);
@@ -149,7 +148,7 @@ fn recovery_reuses_no_uid_or_modseq() {
     mail::command(&mut wire, "SELECT INBOX");
     let new = mail::command(&mut wire, "UID SEARCH SUBJECT after");
     assert_eq!(new, [format!("* SEARCH {}", after[1])]);
-    // A client that has seen changes that are now lost is sent every message again.
+    // The client has seen changes that are now lost, so the server sends it every message again.
     let changed = mail::command(&mut wire, &format!("FETCH 1:* (UID) (CHANGEDSINCE {modseq})"));
     assert_eq!(changed.iter().filter(|line| line.contains(" FETCH (UID ")).count(), 2, "{changed:?}");
     let status = cluster.status(0);
@@ -164,7 +163,7 @@ fn voter_with_empty_disk_cannot_vote() {
     std::fs::remove_dir_all(cluster.nodes[2].data().join("groups")).expect("removed");
     cluster.nodes[2].launch();
     cluster.nodes[2].await_ready();
-    wait_for("the node with the empty folder to report it", || {
+    wait_for("the node to report that its folder is empty", || {
         let groups = cluster.status(2)["groups"].clone();
         let told = |group: &serde_json::Value| {
             group["trouble"]

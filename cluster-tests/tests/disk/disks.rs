@@ -6,8 +6,8 @@ use std::sync::Mutex;
 use sterna_cluster_tests::faulty_disk::Disk;
 use sterna_cluster_tests::test_env::print_uncaptured;
 
-/// Number of disks in use at the same time, so that one program works while another waits for its disk. It is
-/// also enough for a cluster of three nodes with one disk each.
+/// Number of disks in use at the same time. With several disks, one program can work while another waits for
+/// its disk. The number is also enough for a cluster of three nodes with one disk each.
 const DISKS: usize = 3;
 
 /// Returns the path of the crash writer.

@@ -6,10 +6,10 @@
 //! The program retries what failed until it succeeds, so completing the work shows that it has recovered
 //! without a restart.
 //!
-//! `STERNA_DISK_FAULTS` sets how many faults of each kind and workload are tried, spread over the work (a
-//! large number tries every action). `STERNA_DISK_FAULT_AT` tries a single one; a failure prints the command
-//! that repeats it. The program's threads run in no fixed order, so a fault may have to be repeated several
-//! times.
+//! `STERNA_DISK_FAULTS` sets how many fault positions are tried for each kind of fault and each workload. The
+//! positions are spread over the workload; a large number tries every action. `STERNA_DISK_FAULT_AT` selects
+//! a single position. A failed trial prints the command that repeats it. The program's threads run in no
+//! fixed order, so reproducing a failure may take several runs.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
@@ -55,7 +55,7 @@ impl Kind {
         Self { failure, times, actions: actions.iter().copied().collect() }
     }
 
-    /// Returns whether the error text is that of the temporary error that this fault must cause.
+    /// Returns whether `text` describes the temporary error that is expected for this fault.
     fn is_told_by(&self, text: &str) -> bool {
         let (Failure::Error(error) | Failure::Short(error)) = self.failure;
         let is_full = text.contains("Full(") || text.contains("no room left");
@@ -161,7 +161,7 @@ fn befall(kind: &Kind, work: Work) {
     assert!(came > 0, "{said}");
 }
 
-/// Returns the fault of a full disk. The disk may also report it late, at a sync.
+/// Returns the fault of a full disk. The disk may also report the error late, at a sync.
 fn full() -> Kind {
     let actions = [Action::Write, Action::Create, Action::Allocate, Action::CreateFolder, Action::Sync];
     Kind::new(Failure::Error(Errno::ENOSPC), 1, &actions)

@@ -1,10 +1,10 @@
 //! Cuts the power again and again while the stores write, on a disk that loses what was not synced
-//! (`sterna_cluster_tests::faulty_disk`). The stores must open every time, with everything that was
-//! acknowledged, and without partial commits.
+//! (`sterna_cluster_tests::faulty_disk`). The stores must open every time. They must contain everything
+//! that was acknowledged, and no partial commit.
 //!
 //! A seed determines several runs on one data folder. `STERNA_POWER_LOSS_SEEDS` sets the number of seeds, and
 //! `STERNA_POWER_LOSS_FIRST` sets the first seed; a failure prints the settings that repeat it. The program's
-//! threads run in no fixed order, so a seed may have to be repeated several times.
+//! threads run in no fixed order, so reproducing a failure may take several runs of its seed.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,5 +1,5 @@
-//! A client that stores messages by IMAP APPEND until it is stopped, and checks the newest messages whenever
-//! the server is available again.
+//! A client that stores messages by IMAP APPEND until the test stops it. Whenever the server is available
+//! again, the client checks the newest messages.
 
 use std::io;
 use std::time::Instant;

@@ -26,7 +26,7 @@ pub(super) struct Found {
 pub(super) struct Counts {
     pub(super) promised: usize,
     pub(super) doubtful: usize,
-    /// Number of attempts counted in `doubtful` for which the message exists.
+    /// How many of the `doubtful` attempts resulted in a stored message.
     pub(super) doubtful_there: usize,
     pub(super) messages: usize,
     pub(super) far: usize,
@@ -122,8 +122,8 @@ pub(super) fn attempts(
         for (name, attempt) in &known.attempts {
             let there = |place: &Mailbox| copies.remove(&(name.clone(), *place)).unwrap_or(0);
             let mut there: Vec<usize> = attempt.places.iter().map(there).collect();
-            // The remote server may get a message twice, if Sterna was killed after that server had accepted
-            // the message but before Sterna recorded the delivery.
+            // The remote server may get a message twice. This happens if Sterna is killed between the remote
+            // server's acceptance and the commit that records the delivery.
             there.extend(attempt.remote.then(|| usize::from(far.contains(name))));
             judge(name, attempt, &there, &mut counts);
         }

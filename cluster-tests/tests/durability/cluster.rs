@@ -118,7 +118,7 @@ fn strike_again_and_again(
     struck
 }
 
-/// Returns the faults in `STERNA_ZERO_LOSS_FAULTS`, separated by commas; all if it is not set.
+/// Parses the comma-separated faults in `STERNA_ZERO_LOSS_FAULTS`. Returns all faults if it is not set.
 fn kinds() -> Vec<Fault> {
     let Ok(names) = std::env::var("STERNA_ZERO_LOSS_FAULTS") else { return Fault::ALL.to_vec() };
     let kind = |name: &str| {

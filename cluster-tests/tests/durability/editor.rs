@@ -1,5 +1,6 @@
-//! A client that appends, changes, copies, moves and expunges its own messages among those of other clients,
-//! and knows at any time what must exist. A command without a response was executed completely or not at all.
+//! A client that appends, changes, copies, moves and expunges its own messages, in mailboxes that other
+//! clients use too. It tracks which of its messages must exist. A command that got no response must have been
+//! executed completely or not at all.
 
 use std::collections::BTreeMap;
 use std::io;

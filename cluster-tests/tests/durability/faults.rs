@@ -1,4 +1,4 @@
-//! Faults of a cluster of three nodes, one at a time, and how each of them ends.
+//! Injects faults into a cluster of three nodes, one at a time, and removes each fault again.
 
 use std::thread;
 use std::time::Duration;
@@ -156,8 +156,8 @@ impl FaultInjector {
             Fault::ConnectionsReset => self.network.reset(leader),
             Fault::LeadMoved => {
                 let to = self.trio.numbers[follower].to_string();
-                // The transfer is refused while the node does not answer, for example right after another
-                // fault.
+                // The leadership transfer is refused while the node does not answer, for example right
+                // after another fault.
                 wait_for("another leader", || {
                     let mut transfer = self.trio.nodes[follower].command(&["cluster", "transfer", &to]);
                     programs::run(&mut transfer).status.success().then_some(())
@@ -269,8 +269,8 @@ impl FaultInjector {
     }
 }
 
-/// Returns two to eight days, in seconds. That always exceeds the period in which repeated deliveries are
-/// detected, and sometimes also the period for which the queue retries.
+/// Returns two to eight days, in seconds. This always exceeds the period in which repeated deliveries are
+/// detected. It sometimes also exceeds the queue's retry period.
 fn days(random: &mut StdRng) -> i64 {
     random.random_range(2 * 86_400..8 * 86_400)
 }

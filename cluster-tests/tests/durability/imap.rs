@@ -38,7 +38,7 @@ pub(super) struct Fetched {
 }
 
 impl<'l, 'w> Imap<'l, 'w> {
-    /// Logs in without TLS, from a trusted network, so that no reconnection needs a handshake.
+    /// Logs in from a trusted network without TLS. This saves a handshake at each reconnection.
     pub(super) fn log_in(line: &'l mut Line<'w>, account: usize) -> io::Result<Self> {
         let greeting = line.line()?;
         if greeting.starts_with("* BYE") {
@@ -62,7 +62,7 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(responses)
     }
 
-    /// Passes on each response as it arrives, up to the tagged one.
+    /// Passes each response to `hear` as it arrives, up to the tagged response.
     fn each_answer(&mut self, command: &str, mut hear: impl FnMut(Response)) -> io::Result<()> {
         loop {
             let response = self.response()?;

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sterna_cluster_tests::server::address;
 
-/// Identifies one attempt to store one message. It is unique, and is the message's subject.
+/// Identifies one attempt to store one message. The name is unique, and serves as the message's subject.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Name {
     /// Kind of the client that sends the message.

@@ -34,8 +34,8 @@ pub(super) enum Mode {
 }
 
 impl Operation {
-    /// Returns three things: the state after the command, without the messages that it adds; the index of the
-    /// mailbox that gets these messages; and the messages, in the order of their UIDs.
+    /// Applies the command to `before`. Returns the new state without any added messages, the index of the
+    /// mailbox that gets the added messages, and the added messages in UID order.
     pub(super) fn apply(&self, before: &State) -> (State, usize, Vec<Own>) {
         let mut state = before.clone();
         let picked = |at: usize, uids: &[u32]| uids.iter().map(|uid| before[at][uid].clone()).collect();

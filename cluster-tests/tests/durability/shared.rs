@@ -60,8 +60,8 @@ impl Refusal {
 pub(super) enum RetryMode {
     /// Tries the next server at once.
     Hasty,
-    /// Waits until the fault has ended, because the client must then determine whether a command without a
-    /// response was executed.
+    /// Waits until the fault has ended. This mode is for clients that must determine whether a command
+    /// without a response was executed.
     Patient,
 }
 
@@ -180,8 +180,8 @@ impl SharedState {
         (state.waits.clone(), state.refusals.clone())
     }
 
-    /// Runs a session with one of the servers, beginning with `first`. Repeats the session if a fault ended
-    /// it. With several servers, also repeats it after a temporary rejection. Any other error fails the test.
+    /// Runs a session with one of the servers, beginning with `first`. Retries if a fault ended the
+    /// session. With several servers, also retries after a temporary rejection. Other errors fail the test.
     pub(super) fn retry(
         &self,
         service: Service,

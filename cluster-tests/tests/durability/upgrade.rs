@@ -16,8 +16,8 @@ use super::shared::SharedState;
 use super::trio::{self, STEPS, stop};
 use crate::support::mail;
 
-/// Timeout for garbage collection. It runs every minute, on a node that may first have to wait until another
-/// node's lease expires.
+/// Timeout for garbage collection. Collection runs every minute, but a node may first have to wait until
+/// another node's lease expires.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(300);
 
 /// Returns the line that a node logs once the newest data format may be written.
@@ -85,7 +85,7 @@ fn restart(trio: &mut TestCluster, place: usize, binary: &Path, world: &SharedSt
     trio::restart(trio, place, binary, world);
 }
 
-/// Queues a long message and cancels it. Returns the path of its object, to which nothing refers any more.
+/// Queues a long message and cancels it. Returns the path of its object, which is now unreferenced.
 fn unreferenced_object(node: &TestServer, bodies: &Path) -> PathBuf {
     let objects = || -> BTreeSet<PathBuf> {
         let listed = fs::read_dir(bodies.join("bodies")).expect("a folder");

@@ -79,8 +79,8 @@ impl Far {
         Self { sink: Sink::accepting(remote, port), names, port }
     }
 
-    /// Returns the options of a Sterna server that sends its outgoing mail to this remote server and has no
-    /// long waits.
+    /// Returns the options of a Sterna server that sends its outgoing mail to this remote server. The options
+    /// also shorten long waits.
     pub(super) fn options(&self) -> Options {
         Options {
             name_server: Some(self.names.address()),

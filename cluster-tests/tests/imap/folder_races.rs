@@ -24,8 +24,8 @@ fn concurrent_rename_delete_and_append_take_turns() {
         let validity = status(&mut clients[1], "Old", "UIDVALIDITY").expect("just created");
         assert!(validity > last_validity, "round {round}: UIDVALIDITY {validity} after {last_validity}");
         last_validity = validity;
-        // The order rotates from round to round, so that each command is sometimes sent first and is sent to
-        // each node.
+        // Rotate the commands from round to round. Over all rounds, each command is sent first at least once,
+        // and goes to each node.
         let node_of = |command: usize| (command + round / 3) % 3;
         for command in (round..round + 3).map(|command| command % 3) {
             clients[node_of(command)].send_line(&format!("r {}", COMMANDS[command]));

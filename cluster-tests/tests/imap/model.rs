@@ -1,9 +1,10 @@
 //! Several clients send random commands to three nodes, and the results are compared with a naive model of
 //! the account.
 //!
-//! In each round up to three clients send a change at the same time. A fresh client must then find the state
-//! that the naive account reaches by applying these changes in some order. Clients disconnect for a random
-//! number of rounds and reconnect to any node, and must then see the same state as the fresh client.
+//! In each round up to three clients send a change at the same time. A fresh client then reads the account.
+//! Its state must equal the result of applying these changes to the model in some order. Clients disconnect
+//! for a random number of rounds and reconnect to any node. They must then see the same state as the fresh
+//! client.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! Plays the transcripts of `node` against the real binary: first on one node, then on three nodes. With
-//! three nodes, each connection of a file goes to a different node.
+//! Plays the transcripts of the package `node` against the real binary: first on one node, then on three
+//! nodes. With three nodes, each connection of a file goes to a different node.
 //!
 //! All files share the servers, and each file gets its own account for ann. A file that names users gets its
 //! own domain instead. The name of that domain has the same length as `example.org`, so that literals keep
@@ -179,7 +179,7 @@ impl<'t> Player<'t> {
         }
     }
 
-    /// Makes the connection's node pick up what other nodes have changed in the connection's open mailbox.
+    /// Makes the connection's node load the changes that other nodes have made to the selected mailbox.
     /// The node would do so by itself a few milliseconds later, but transcripts expect a change in the very
     /// next FETCH. The sessions of a node share their view of a mailbox, so a NOOP of the observer suffices.
     fn catch_up(&mut self, connection: u32, sent: &str) {

@@ -123,7 +123,7 @@ fn lost_region_is_replaced_without_loss() {
         .iter()
         .find(|(uid, subject)| program.messages.get(uid).is_some_and(|now| now != *subject));
     assert_eq!(moved, None, "a UID was reused");
-    // Postfix sends a message again if a region was lost before its reply.
+    // Postfix sends a message again if a region was lost before it replied.
     let repeated = arrived.values().map(|uids| uids.len() - 1).sum::<usize>();
     let log = world.postfix.log();
     let without_reply = log.matches("message may be sent more than once").count();

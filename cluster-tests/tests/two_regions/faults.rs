@@ -17,7 +17,7 @@ pub(super) struct Fault {
 pub(super) const FAULTS: [Fault; 6] = [
     Fault { name: "primary region cut off", begin: Installation::cut_off_south, holds_mail: true },
     Fault {
-        name: "link cut from the primary region to the backup one, which gets all mail",
+        name: "link cut from primary to backup region, the backup region gets all mail",
         begin: |world| {
             world.hide_south();
             world.set_way_to_north(Link::CUT);
@@ -25,7 +25,7 @@ pub(super) const FAULTS: [Fault; 6] = [
         holds_mail: true,
     },
     Fault {
-        name: "link cut from the backup region, which gets all mail, to the primary one",
+        name: "link cut from backup to primary region, the backup region gets all mail",
         begin: |world| {
             world.hide_south();
             world.set_way_to_south(Link::CUT);

@@ -193,7 +193,7 @@ impl Installation {
         self.outside.run(|| program.synchronize(server, authority))
     }
 
-    /// Returns the UIDs of all messages with a body that can be read.
+    /// Returns the UIDs of all messages that have a readable body.
     pub(super) fn readable(&self, region: &Region) -> BTreeSet<u32> {
         let (server, authority) = (region.hosts[0].address(), region.nodes[0].authority());
         self.outside.run(|| mail_program::readable(server, authority))

@@ -51,7 +51,7 @@ impl MailProgram {
     }
 }
 
-/// Returns the UIDs of all messages in INBOX with a body that can be read.
+/// Returns the UIDs of all messages in INBOX that have a readable body.
 pub(super) fn readable(server: Ipv4Addr, authority: &Path) -> BTreeSet<u32> {
     let mut wire = log_in(server, authority);
     command(&mut wire, "EXAMINE INBOX");

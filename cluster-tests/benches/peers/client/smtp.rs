@@ -106,7 +106,7 @@ impl Smtp {
         self.expect(b"221")
     }
 
-    /// Reads a complete reply. Returns an error unless its code begins with `code`.
+    /// Reads a complete reply. Returns an error unless the reply begins with `code`.
     fn expect(&mut self, code: &[u8]) -> Result<()> {
         loop {
             self.wire.line(&mut self.line)?;

@@ -26,8 +26,8 @@ const OWNER_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of login attempts of an owner's program.
 const TRIES: usize = 100;
-/// Time that the queue of password checks needs to process the first attempts of all networks, counted from
-/// the moment when the last network makes its first attempt.
+/// Time that the server needs to check the queued first attempts of all networks. It is counted from the last
+/// network's first attempt.
 const QUEUE_TIME: Duration = Duration::from_secs(10);
 
 /// What the server knows about an owner. Each owner logs in once during the attack. The server must compute a

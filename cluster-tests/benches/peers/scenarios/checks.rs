@@ -1,5 +1,5 @@
-//! Compares incoming mail that passes SPF, DKIM and DMARC, with the DNS records cached, against the same mail
-//! from a client that is exempt from the checks.
+//! Measures the cost of checking incoming mail. One run sends mail that passes SPF, DKIM and DMARC, with the
+//! DNS records cached. The other run sends the same mail from a client that is exempt from the checks.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -53,7 +53,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     deliver(&server, Ipv4Addr::LOCALHOST, &message, Duration::from_millis(200))?;
     let mut loads = [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)];
     stage.runs(|stage| {
-        // The order alternates, because a load is slower the more mail the store already has.
+        // Alternate the order of the runs, because delivery slows down as the store grows.
         loads.reverse();
         for (key, client) in loads {
             // Wait, so that this run does not pay for indexing and packing the mail of the previous run.

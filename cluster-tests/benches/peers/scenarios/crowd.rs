@@ -18,7 +18,7 @@ use crate::server::address;
 
 const SESSIONS_PER_USER: usize = 10;
 const GAP: Duration = Duration::from_millis(10);
-/// Number of connections that send messages. It is high enough that a slow commit does not lower the rate.
+/// Number of connections that send messages. With this many, a slow commit does not lower the rate.
 const SENDERS: usize = 8;
 
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {

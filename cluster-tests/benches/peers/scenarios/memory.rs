@@ -1,4 +1,4 @@
-//! Memory of a server after its start, for each connection in IDLE, and after all loads.
+//! Measures a server's memory after its start and after all loads, and the memory per connection in IDLE.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::host::process::memory;
 use crate::results::OWN;
 use crate::server::address;
 
-/// Number of recipients of each message that fills the INBOXes before the connections are opened.
+/// Recipients per message when the INBOXes are filled, before the connections are opened.
 const RECIPIENTS: usize = 50;
 
 /// Measures resident memory after a restart, when all users exist.

@@ -1,6 +1,6 @@
-//! STORE of one flag: for single messages, for all messages at once, and for single messages over four
-//! connections to the same mailbox. Sterna syncs each change before it replies, whereas Dovecot does not sync
-//! flags.
+//! Measures STORE of one flag in three ways: one message at a time; all messages at once; and one message at
+//! a time over four connections to the same mailbox. Sterna syncs each change before it replies, whereas
+//! Dovecot does not sync flags.
 
 use std::time::Instant;
 

@@ -66,8 +66,8 @@ unsafe extern "C" {
     fn atexit(function: extern "C" fn()) -> c_int;
 }
 
-/// Aborts if the network thread still runs at exit. That would be a bug with the real library, which at exit
-/// destroys objects that its network thread uses.
+/// Aborts if the network thread still runs at exit. With the real library this would be a bug: at exit,
+/// the library destroys objects that its network thread uses.
 extern "C" fn check_network_is_over() {
     if !network::is_over() {
         std::process::abort();

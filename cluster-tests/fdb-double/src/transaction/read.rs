@@ -124,8 +124,8 @@ fn check_readable(state: &State, key: &[u8]) -> Result<(), Code> {
     if key >= END && !state.options.system_keys { Err(errors::KEY_OUTSIDE_LEGAL_RANGE) } else { Ok(()) }
 }
 
-/// Checks the end of a range that the transaction reads. Unlike a key, it may equal the end of the user key
-/// space.
+/// Checks the end of a range that the transaction reads. Unlike a key, a range end may equal the end of
+/// the user key space.
 fn check_end(state: &State, key: &[u8]) -> Result<(), Code> {
     if key > END && !state.options.system_keys { Err(errors::KEY_OUTSIDE_LEGAL_RANGE) } else { Ok(()) }
 }

@@ -76,8 +76,8 @@ impl State {
         self.dead.or(self.deferred).or(committing)
     }
 
-    /// Returns the transaction's size as we understand FoundationDB to count it: the keys and values of
-    /// mutations, plus the keys of conflict ranges.
+    /// Returns the transaction's size: the keys and values of mutations, plus the keys of conflict ranges. As
+    /// far as we know, FoundationDB counts in the same way.
     pub(crate) fn octets(&self) -> i64 {
         let ranges = self.read_conflicts.iter().chain(&self.write_conflicts);
         let ranges: usize = ranges.map(|(begin, end)| begin.len() + end.len()).sum();

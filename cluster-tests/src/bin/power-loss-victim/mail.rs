@@ -1,5 +1,5 @@
-//! Workload of messages in a mailbox. Their bodies are staged, packed and collected; long bodies are stored
-//! as separate objects. Some messages are expunged again.
+//! Workload of messages in a mailbox. Their bodies are staged, packed and garbage-collected. Long bodies
+//! are stored as separate objects. Some messages are later expunged.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -155,7 +155,7 @@ impl Stores {
         text
     }
 
-    /// Packs and collects bodies, and runs deferred work.
+    /// Packs and garbage-collects bodies, and runs deferred work.
     async fn keep_up(self, is_over: tokio_util::sync::CancellationToken) {
         while !is_over.is_cancelled() {
             for outcome in [

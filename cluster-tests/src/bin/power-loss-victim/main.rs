@@ -1,5 +1,5 @@
 //! The program that the power-loss tests kill. It opens the stores in a folder, checks and reports their
-//! content, and then writes until it has made its commits. It reports each commit as soon as the store has
+//! content, and then makes the requested number of commits. Each commit is reported as soon as the store has
 //! acknowledged it.
 //!
 //! Its arguments are the folder, the seed, the number of the run, the workload, the number of commits, and
