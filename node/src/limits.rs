@@ -7,12 +7,12 @@ use std::time::Duration;
 /// response to AUTH may be 4/3 as long as the gateway's `SASL_RESPONSE_OCTETS`.
 pub const POP3_LINE_OCTETS: usize = 12 * 1024;
 
-/// Invalid commands in one POP3 session before it is closed. A real client makes few mistakes, whereas a
-/// scanner makes thousands.
+/// Number of invalid commands after which a POP3 session is closed. A real client makes few mistakes, whereas
+/// a scanner makes thousands.
 pub const POP3_ERRORS: u32 = 50;
 
-/// Failed logins in one POP3 session before it is closed. A few failures are allowed because users mistype.
-/// Password guessers have to reconnect, and are throttled.
+/// Number of failed logins after which a POP3 session is closed. A few failures are allowed because users
+/// mistype. Password guessers have to reconnect, and are throttled.
 pub const POP3_FAILED_LOGINS: u32 = 5;
 
 /// Maximum length of a ManageSieve line without its literals, in octets. The limit is the same as in POP3,
@@ -22,10 +22,10 @@ pub const MANAGESIEVE_LINE_OCTETS: usize = 12 * 1024;
 /// Maximum number of arguments of a ManageSieve command. No command needs more than three.
 pub const MANAGESIEVE_ARGUMENTS: usize = 8;
 
-/// Invalid commands in one ManageSieve session before it is closed.
+/// Number of invalid commands after which a ManageSieve session is closed.
 pub const MANAGESIEVE_ERRORS: u32 = 50;
 
-/// Failed logins in one ManageSieve session before it is closed.
+/// Number of failed logins after which a ManageSieve session is closed.
 pub const MANAGESIEVE_FAILED_LOGINS: u32 = 5;
 
 /// Maximum number of messages in one POP3 session; at 16 octets each they need 8 MB. A client that downloads
@@ -36,8 +36,8 @@ pub const POP3_MESSAGES: usize = 500_000;
 pub const POP3_OUTPUT_OCTETS: usize = 16 * 1024;
 // --- IMAP ---
 
-/// Maximum length of an IMAP command with its literals after login, in octets. RFC 2683 §3.2.1.5 requires at
-/// least 8,000 per line; clients with large mailboxes send UID sets of tens of thousands of octets.
+/// Maximum length of an IMAP command after login, in octets, including literals. RFC 2683 §3.2.1.5 requires
+/// at least 8,000 per line; clients with large mailboxes send UID sets of tens of thousands of octets.
 pub const IMAP_COMMAND_OCTETS: usize = 65_536;
 /// Maximum length of an IMAP command before login, in octets. At that point the longest legitimate command is
 /// ID: 30 fields of 1,024 octets (RFC 2971 §3.3).
@@ -84,13 +84,13 @@ pub const IMAP_COLUMN_CACHE_OCTETS: u64 = 64 << 20;
 pub const IMAP_COLUMN_OCTETS: usize = 32 << 20;
 /// Columns that no command has used for this long are evicted.
 pub const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
-/// Maximum ancestors that THREAD checks for a loop before it links two threads. If the chain of ancestors is
-/// longer, the threads stay separate.
+/// Before THREAD links two threads, it checks at most this many ancestors for a loop. If the chain of
+/// ancestors is longer, the threads stay separate.
 pub const IMAP_THREAD_DEPTH: usize = 1_000;
 /// Maximum number of patterns in one LIST. Each pattern is matched against every mailbox.
 pub const IMAP_LIST_PATTERNS: usize = 64;
-/// Maximum number of annotations in one command. This is also the most that a mailbox can store for one user,
-/// counting both private and shared annotations.
+/// Maximum number of annotations in one command. A mailbox can store the same number of annotations for one
+/// user, counting both private and shared annotations.
 pub const IMAP_METADATA_ENTRIES: usize = 200;
 /// Maximum length of an annotation's name, in octets. The name is part of a database key.
 pub const IMAP_METADATA_NAME_OCTETS: usize = 512;
@@ -118,19 +118,19 @@ pub const IMAP_OUTPUT_OCTETS: usize = 16 * 1024;
 /// Output buffer of a FETCH that reads bodies ahead, in octets. It is larger than usual, because one write to
 /// the socket costs about as much as opening one body.
 pub const IMAP_BULK_OUTPUT_OCTETS: usize = 64 * 1024;
-/// Messages that one FETCH or SEARCH holds at a time, with their records and summaries.
+/// Maximum number of messages that one FETCH or SEARCH holds at a time, with their records and summaries.
 pub const IMAP_BATCH_MESSAGES: usize = 256;
-/// Octets of summaries that one FETCH holds at a time.
+/// Limit for the total size of the summaries that one FETCH holds at a time, in octets.
 pub const IMAP_BATCH_OCTETS: usize = 1 << 20;
-/// Octets of bodies that one FETCH or SEARCH of several messages reads ahead, from the node's memory budget.
-/// When the budget runs low, bodies are read one by one.
+/// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
+/// from the node's budget. When the budget runs low, bodies are read one by one.
 pub const IMAP_READ_AHEAD_OCTETS: usize = 512 * 1024;
 /// Two requested UIDs are read in one range if the gap between them is at most this large.
 pub const IMAP_RANGE_GAP: u32 = 8;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const IMAP_HEADER_OCTETS: u64 = 1 << 20;
-/// Maximum decoded part that BINARY holds in memory, in octets. Larger parts are decoded twice, the first
-/// time to get their size.
+/// Maximum size of a decoded part that BINARY holds in memory, in octets. A larger part is decoded twice:
+/// first to get its size, then to send it.
 pub const IMAP_BINARY_OCTETS: u64 = 1 << 20;
 /// Default time limit for logging in, counted from the start of the connection.
 pub const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -149,12 +149,12 @@ pub const IMAP_APPEND_STEP_OCTETS: usize = 64 * 1024;
 /// Maximum size of a rejected literal that is read and discarded, in octets. If the literal is larger, the
 /// connection is closed (RFC 7888 §4).
 pub const IMAP_DISCARD_OCTETS: u64 = 256 << 20;
-/// Invalid commands in one session before it is closed.
+/// Number of invalid commands after which a session is closed.
 pub const IMAP_ERRORS: u32 = 100;
-/// Number of invalid commands before login after which the session is closed. Legitimate clients make hardly
-/// any mistakes before login.
+/// Before login, a session is closed after this many invalid commands. Legitimate clients make hardly any
+/// mistakes before login.
 pub const IMAP_ERRORS_BEFORE_LOGIN: u32 = 10;
-/// Failed logins in one session before it is closed.
+/// Number of failed logins after which a session is closed.
 pub const IMAP_FAILED_LOGINS: u32 = 5;
 /// Interval of `* OK Still here` to clients in IDLE. It is shorter than [`KEEPALIVE_IDLE`], because TCP
 /// keepalive probes are invisible to the client program.
@@ -194,17 +194,17 @@ pub const ACME_RETRY_MIN: Duration = Duration::from_secs(4 * 60);
 /// Maximum delay before a failed order is retried. It must be short, because a six-day certificate is renewed
 /// only two days before it expires.
 pub const ACME_RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
-/// Maximum delay that is honoured when the authority asks this server to retry later.
+/// If the authority asks this server to retry later, the requested delay is capped at this value.
 pub const ACME_PAUSE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Retry interval when the store does not answer.
 pub const ACME_STORE_RETRY: Duration = Duration::from_secs(5);
 
 // --- Client set-up ---
 
-/// Maximum size of the body of a request for a mail program's settings, in octets. Outlook sends a few
+/// Maximum size of the request body when a mail program asks for its settings, in octets. Outlook sends a few
 /// hundred octets.
 pub const PUBLIC_REQUEST_OCTETS: usize = 16 * 1024;
-/// Timeout for reading the body of a request for a mail program's settings.
+/// Timeout for reading the request body when a mail program asks for its settings.
 pub const PUBLIC_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum lifetime of a connection to the public HTTP ports, unless the client logs in.
 pub const PUBLIC_CONNECTION_TIMEOUT: Duration = Duration::from_secs(120);
@@ -226,12 +226,12 @@ pub const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 /// Default page size of listings.
 pub const ADMIN_PAGE_ITEMS: usize = 100;
-/// Progress lines buffered for a slow client. When the buffer is full, the operation waits.
+/// Number of progress lines buffered for a slow client. When the buffer is full, the operation waits.
 pub const ADMIN_PROGRESS_LINES: usize = 64;
 /// Maximum connections to the admin API.
 pub const ADMIN_CONNECTIONS: usize = 256;
-/// Maximum connections to the admin API from one source, so that a faulty program leaves connections for
-/// administrators and health checks.
+/// Maximum connections to the admin API from one source. The limit prevents a faulty program from using up
+/// the connections that administrators and health checks need.
 pub const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
 /// Maximum size of a response that the command line reads, in octets. In a streamed response the limit
 /// applies to each line.
@@ -241,7 +241,7 @@ pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 /// Maximum size of a file that an import reads as a whole, in octets. Such a file contains aliases, or a JSON
 /// array of accounts.
 pub const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
-/// Domains or hosts that `sterna doctor` checks at the same time.
+/// Number of domains or hosts that `sterna doctor` checks at the same time.
 pub const DOCTOR_PARALLEL: usize = 8;
 /// Number of consecutive runs that must have the same finding before an alert is raised.
 pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
@@ -249,7 +249,8 @@ pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
 pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node waits after a failed run before it starts another one.
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Domains or hosts in a page of stored findings. The findings of one domain or host may take 100,000 octets.
+/// Number of domains or hosts in a page of stored findings. The findings of one domain or host may take
+/// 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
 /// Maximum length of the subject, the check name or the note of an accepted finding, in octets.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
@@ -284,10 +285,10 @@ pub const IMPORT_FIRST_BACKOFF: Duration = Duration::from_secs(1);
 /// Maximum backoff of an import. If the attempt after this backoff fails too, the import ends, about two
 /// minutes after the first failure.
 pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
-/// Bodies of one request that are written at the same time. They are written concurrently because each upload
-/// to a bucket takes about 50 ms.
+/// Number of bodies that one import request writes at the same time. They are written concurrently because
+/// each upload to a bucket takes about 50 ms.
 pub const IMPORT_CONCURRENT_BODIES: usize = 8;
-/// Changes that `sterna apply` requests at the same time.
+/// Number of changes that `sterna apply` requests at the same time.
 pub const APPLY_REQUESTS: usize = 8;
 /// Page size that the command line requests.
 pub const CLI_PAGE_ITEMS: usize = 500;
@@ -332,11 +333,12 @@ pub const UNDELETED_MESSAGES: usize = 5_000;
 pub const JMAP_REQUEST_OCTETS: usize = 10 << 20;
 /// Maximum method calls in a request. The mail program aerc sends one call for each folder.
 pub const JMAP_CALLS: usize = 64;
-/// Requests of an account that run at the same time on a node. Further requests wait.
+/// Maximum concurrent requests of one account on one node. Further requests wait.
 pub const JMAP_CONCURRENT_REQUESTS: usize = 8;
 /// Maximum concurrent uploads of one account on one node.
 pub const JMAP_CONCURRENT_UPLOADS: usize = 4;
-/// Maximum objects that one call returns (`maxObjectsInGet`), and changes that `/changes` returns.
+/// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number
+/// of changes that `/changes` returns.
 pub const JMAP_OBJECTS_IN_GET: usize = 1_000;
 /// Maximum objects that one call creates, changes and destroys (`maxObjectsInSet`).
 pub const JMAP_OBJECTS_IN_SET: usize = 1_000;
@@ -350,13 +352,13 @@ pub const JMAP_FILTER_TEXTS: usize = 16;
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
 /// Maximum total size of the responses to a request, in octets. Calls that exceed it fail.
 pub const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
-/// How long a request waits for memory from the node's budget, for other requests of the same account to
-/// finish, and for the next piece of its HTTP body.
+/// Timeout for each of three waits in a request: for memory from the node's budget, for other requests of the
+/// same account to finish, and for the next piece of the HTTP body.
 pub const JMAP_WAIT: Duration = Duration::from_secs(30);
 /// Time limit for a request, from its header to the start of the response. A search in the text of a large
 /// account can take a good part of that time.
 pub const JMAP_REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// Messages that are read from the store at the same time for one call.
+/// Number of messages that one call reads from the store at the same time.
 pub const JMAP_PARALLEL_READS: usize = 16;
 /// Batch size for adding messages to the cached message list of a mailbox.
 pub const JMAP_LIST_STEP: usize = 512;
@@ -367,13 +369,13 @@ pub const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
 pub const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long changes are collected before a client is notified of them.
 pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
-/// Mailboxes of an account that an event stream watches. Changes of further mailboxes are reported after the
-/// check interval.
+/// Maximum number of mailboxes that one event stream watches. Changes of further mailboxes are reported after
+/// the check interval.
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
 /// Maximum number of push subscriptions of one account.
 pub const PUSH_SUBSCRIPTIONS: usize = 16;
-/// Push subscriptions that an account can create within an hour. Each new subscription causes a request to a
-/// URL that the user chooses.
+/// Maximum number of push subscriptions that an account can create within an hour. Each new subscription
+/// causes a request to a URL that the user chooses.
 pub const PUSH_CREATIONS_PER_HOUR: usize = 30;
 /// How long a push subscription lasts unless the client extends it (RFC 8620 §7.2).
 pub const PUSH_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -395,12 +397,12 @@ pub const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
 pub const PUSH_CONCURRENT_REQUESTS: usize = 128;
 /// Maximum idle connections that are kept open to one push service.
 pub const PUSH_IDLE_CONNECTIONS: usize = 4;
-/// Accounts whose states are read for push at the same time.
+/// Maximum number of accounts whose states are read for push at the same time.
 pub const PUSH_CONCURRENT_READS: usize = 16;
-/// Maximum number of accounts with push subscriptions that are watched. Each account needs watches on four
-/// keys. Further accounts are only polled, every [`JMAP_PUSH_CHECK_INTERVAL`].
+/// Maximum number of accounts that are watched for push. Each account needs watches on four keys. Further
+/// accounts with push subscriptions are only polled, every [`JMAP_PUSH_CHECK_INTERVAL`].
 pub const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
-/// Accounts with push subscriptions that one transaction lists.
+/// Page size for listing the accounts that have push subscriptions. Each page takes one transaction.
 pub const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 /// Maximum number of WebSockets of one account on one node.
 pub const JMAP_SOCKETS: usize = 32;
@@ -420,19 +422,19 @@ pub const FOLDER_UPLOAD_PART_OCTETS: usize = 512 * 1024;
 
 // --- The process ---
 
-/// File descriptors that connections cannot use, because they are reserved for logs, tables, bodies, DNS
-/// lookups and the admin API.
+/// Number of file descriptors that are reserved for logs, tables, bodies, DNS lookups and the admin API.
+/// Connections cannot use these descriptors.
 pub const DESCRIPTORS_RESERVED: usize = 1_024;
 
 // --- Cleanup ---
 
 /// How often a node checks whether today's upkeep of mailboxes has begun.
 pub const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
-/// Accounts or domains that the upkeep reads in one batch.
+/// Number of accounts or domains that the upkeep reads in one batch.
 pub const UPKEEP_BATCH: usize = 100;
 /// Interval of the cleanup. A change of the directory starts the cleanup earlier.
 pub const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
-/// Deleted accounts processed in one batch.
+/// Number of deleted accounts that the cleanup processes in one batch.
 pub const CLEANUP_BATCH: usize = 100;
 /// How long a backup region keeps the body of a message that it has handed over. This is longer than any read
 /// of the body takes.
@@ -453,13 +455,13 @@ pub const STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub const HELD_ALARM_AGE: Duration = Duration::from_secs(60 * 60);
 /// Interval at which a backup region counts the mail that it holds.
 pub const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
-/// Queued messages that are read in one batch to apply a filter to them.
+/// Number of queued messages that are read in one batch when the queue is filtered.
 pub const ADMIN_QUEUE_BATCH: usize = 1000;
 /// Maximum batches of queued messages that are read for one page of a list. A page can therefore be empty
 /// although more pages follow.
 pub const ADMIN_QUEUE_BATCHES: usize = 20;
-/// Maximum length of the name at the start of a personal alias, in octets. Together with the random part, it
-/// must fit into a local part.
+/// Maximum length of the name at the start of a personal alias, in octets. The name and the random part
+/// together must fit into the local part of an address.
 pub const PERSONAL_ALIAS_NAME_OCTETS: usize = 32;
 /// Maximum lifetime of a personal alias that has an expiry date, in days.
 pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
@@ -474,8 +476,8 @@ pub const ADMIN_QUEUE_PARALLEL: usize = 32;
 pub const ADMIN_TRACE_ITEMS: usize = 1000;
 /// Longest value in the audit log, in octets. Longer values are shortened.
 pub const AUDIT_VALUE_OCTETS: usize = 1_000;
-/// Maximum fields, and maximum objects, in one entry of the audit log, so that the entry fits into one stored
-/// value.
+/// One entry of the audit log has at most this many fields, and at most this many objects. The limit ensures
+/// that the entry fits into one stored value.
 pub const AUDIT_VALUES: usize = 30;
 /// Interval for removing expired results of operations, and old entries of the message trace.
 pub const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -496,8 +498,8 @@ pub const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 // --- Cluster ---
 
-/// Maximum calls in flight per node and channel, including the calls on the watch channel that wait for a
-/// change. Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects
+/// Maximum calls in flight per node and channel. On the watch channel, calls that wait for a change count
+/// too. Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects
 /// a caller that sends more than twice this number of calls, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
 pub const CALLS_IN_FLIGHT: usize = 4096;
 /// Maximum total size of the requests in flight, in octets: two calls of maximum size.
@@ -557,17 +559,18 @@ pub const FORMATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a node without a cluster asks the other nodes again which cluster they belong to. Nodes start at
 /// about the same time, and a node's name may appear in DNS only after it has started.
 pub const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node waits for a cluster before it logs the reason as a warning, and the interval at which it
-/// repeats that warning.
+/// A node that has waited this long for a cluster logs a warning with the reason. It repeats the warning at
+/// the same interval.
 pub const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// How long requests of other nodes may take to finish when the formation server closes, before the node's
-/// own server takes over the port.
+/// When the formation server closes, requests of other nodes get this much time to finish. The node's own
+/// server then takes over the port.
 pub const FORMATION_GRACE: Duration = Duration::from_millis(500);
 /// How long two processes with the same node identity must both keep connecting before they count as
 /// duplicates. The connection of a stopped node stays open for up to [`PING_INTERVAL`] plus
 /// [`PING_TIMEOUT`], so this time must be longer.
 pub const DUPLICATE_GRACE: Duration = Duration::from_secs(10);
-/// How long a duplicate node identity is reported after it was last seen, and how often it is logged.
+/// How long a duplicate node identity is still reported after it was last seen. This is also the interval
+/// between log lines about the duplicate.
 pub const DUPLICATE_WARNING_TTL: Duration = Duration::from_secs(90);
 /// How long a node may be disconnected before the Raft groups are notified.
 pub const DISCONNECT_GRACE: Duration = Duration::from_millis(150);
@@ -617,18 +620,18 @@ pub const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
 pub const SKIPPED_GENERATIONS: u64 = 1 << 32;
 /// How often a node checks whether commits complete, and whether its Raft groups can be read.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Time without a completed commit after which the node is not ready. It is longer than a leader election
+/// The node is not ready if no commit has completed for this long. The time is longer than a leader election
 /// takes, and longer than [`COMMIT_PROBE_DELAY`].
 pub const COMMIT_ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
-/// Time without a completed commit after which the node makes a probe commit. It is longer than the interval
-/// of the queue's heartbeats, so that a healthy node needs no probes.
+/// The node makes a probe commit if no commit has completed for this long. The time is longer than the
+/// interval of the queue's heartbeats, so that a healthy node needs no probes.
 pub const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
 /// Timeout for a probe commit, after which the next probe is tried. It is longer than [`COMMIT_TIMEOUT`] of
 /// the storage layer, so that the next probe goes to another voter.
 ///
 /// [`COMMIT_TIMEOUT`]: sterna_storage::limits::COMMIT_TIMEOUT
 pub const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Time without a successful commit after which port 25 closes. Until then senders get `451`, and most of
+/// Port 25 closes after this much time without a successful commit. Until then senders get `451`, and most of
 /// them retry later at the same server.
 pub const MX_SILENCE: Duration = Duration::from_secs(30);
 /// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
@@ -648,8 +651,8 @@ pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// answers that it has not applied the change yet. This is less than [`PROPAGATION_TIMEOUT`], so that the
 /// answer arrives before that timeout.
 pub const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Maximum requests of other nodes that wait for a change at the same time. Each request takes a few hundred
-/// octets. Beyond this limit a node answers at once, without waiting for the change.
+/// At most this many requests from other nodes can wait for a change at the same time. Each request takes a
+/// few hundred octets. Beyond this limit a node answers at once, without waiting for the change.
 pub const PROPAGATION_POLLS: usize = 4096;
 /// Maximum nodes that can join with one join token.
 pub const TOKEN_USES: u32 = 100;
@@ -660,7 +663,7 @@ pub const TOKEN_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub const OFFLINE_GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a migration watches for heartbeats to detect running servers: three heartbeat intervals.
 pub const MIGRATION_HEARTBEAT_WAIT: Duration = Duration::from_secs(15);
-/// Messages that `sterna bodies recover` reads at once.
+/// Number of messages that `sterna bodies recover` reads at once.
 pub const RECOVERY_READS: usize = 16;
 /// Maximum distinct addresses that `sterna bodies recover` counts in the mail of each account, to find the
 /// account's own address.

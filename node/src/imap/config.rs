@@ -5,8 +5,8 @@ use sterna_gateway::net::ip_network::Network;
 /// IMAP settings. Their ranges are checked when the configuration is loaded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImapConfig {
-    /// Networks from which logins without TLS are allowed, such as a webmail server next to this server or a
-    /// load balancer that terminates TLS.
+    /// Networks from which logins without TLS are allowed. Typical clients there are a local webmail server
+    /// and a load balancer that terminates TLS.
     pub trusted_networks: Vec<Network>,
     /// Largest message that APPEND accepts, in octets (`APPENDLIMIT`, RFC 7889).
     pub append_limit_octets: u64,

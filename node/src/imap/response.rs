@@ -1,4 +1,4 @@
-//! Results of commands, and the one place where errors of the lower layers become `NO` and `BAD` (RFC 5530).
+//! Results of commands. Only this module converts errors of the lower layers to `NO` and `BAD` (RFC 5530).
 
 use std::borrow::Cow;
 use std::io;

@@ -38,7 +38,7 @@ pub(super) struct BlobId {
     parts: Vec<usize>,
 }
 
-/// The message or upload that either is the file itself or contains the file.
+/// The message or upload in which a file is stored. The file is all of it, or one of its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlobSource {
     Message(EmailId),
@@ -123,7 +123,7 @@ pub(super) async fn store_upload(
 }
 
 impl BlobReader<'_> {
-    /// Parses an identifier, or `#` and a creation id (RFC 9404 §4.1).
+    /// Parses an identifier. Also accepts a creation id with the prefix `#` (RFC 9404 §4.1).
     pub(super) fn id(&self, text: &str) -> Option<BlobId> {
         ids::resolve(self.created, text)?.parse().ok()
     }
@@ -165,7 +165,7 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
-    /// Finds the stored message that either is the file itself or contains the file.
+    /// Finds the stored message for a file. The file is that whole message, or one of its parts.
     pub(super) async fn record(&self, id: &BlobId) -> Result<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
@@ -182,7 +182,7 @@ impl BlobReader<'_> {
         }
     }
 
-    /// Reads a file into memory, which is reserved from the node's budget.
+    /// Reads a file into memory. The memory is reserved from the node's budget.
     pub(super) async fn load(&self, blob: Blob) -> MethodResult<(Bytes, Reservation)> {
         let (reader, range, mut decoder) = match blob {
             Blob::Loaded { octets, held } => return Ok((octets, held)),

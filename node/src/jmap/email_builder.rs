@@ -17,7 +17,7 @@ use super::dates;
 use super::error::SetError;
 use super::header_forms::{Form, HeaderProperty};
 
-/// Properties that each correspond to a header field, in the order in which the fields are written.
+/// The properties that map to header fields. The fields are written in this order.
 const FIELDS: [(&str, &str, Form); 11] = [
     ("sentAt", "Date", Form::Date),
     ("from", "From", Form::Addresses),

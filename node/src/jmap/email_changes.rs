@@ -70,8 +70,8 @@ fn cannot() -> MethodError {
 }
 
 impl EmailChanges {
-    /// Returns up to `most` changes since the state `since`. The result may include Emails that are
-    /// unchanged, or that only the client itself has changed.
+    /// Returns the changes after the state `since`. `most` limits their number. The result may include Emails
+    /// that are unchanged, or that only the client itself has changed.
     pub(super) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
         let since = EmailState::decode(since).ok_or_else(cannot)?;
         let folders = request.folders().await?;

@@ -45,8 +45,8 @@ struct Results {
 
 impl QueryArguments {
     async fn run(&self, request: &Request<'_>) -> MethodResult<Results> {
-        // The state is read before the messages, so a change in between is reported again instead of being
-        // missed.
+        // The state is read before the messages. A change between the two reads is then reported twice, but
+        // is never missed.
         let folders = request.folders().await?;
         let state = EmailState::of(&folders);
         let filter = Filter::new(self.filter.as_ref(), &folders)?;
@@ -82,8 +82,8 @@ struct ChangesArguments {
 }
 
 /// Runs `Email/queryChanges`. Reports every changed Email as removed, and also as added if it matches now. If
-/// Threads are collapsed, this applies to all Emails of a changed Thread, because any of them may have
-/// represented the Thread before or may represent it now.
+/// Threads are collapsed, all Emails of a changed Thread are reported in this way. Any of these Emails may
+/// have represented the Thread before, or may represent it now.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, limits::JMAP_OBJECTS_IN_GET).await?;

@@ -78,7 +78,7 @@ fn invalid_keywords(property: &str) -> SetError {
     SetError::invalid([property], "a keyword is not valid")
 }
 
-/// The keywords and mailboxes that an Email is to have after an update.
+/// The keywords and mailboxes that an Email should have after an update.
 struct Target {
     flags: Flags,
     mailboxes: BTreeSet<MailboxId>,
@@ -148,7 +148,7 @@ impl Group {
 /// Pending changes, grouped so that each group takes one operation of the store.
 #[derive(Default)]
 struct Changes {
-    /// Flag changes. The key consists of the mailbox, whether the flags are added or removed, and the flags.
+    /// Flag changes, keyed by mailbox, operation (add or remove) and flags.
     flags: BTreeMap<(MailboxId, bool, Flags), Group>,
     /// Copies to make, keyed by source and target mailbox.
     copies: BTreeMap<(MailboxId, MailboxId), Group>,
@@ -176,8 +176,8 @@ impl Changes {
         let present: BTreeSet<MailboxId> = email.copies.iter().map(|copy| copy.mailbox).collect();
         let mut leaving = email.copies.iter().filter(|copy| !target.mailboxes.contains(&copy.mailbox));
         for new in target.mailboxes.difference(&present) {
-            // A move is preferred to a copy and a removal, because it keeps the message in exactly one
-            // mailbox at any moment.
+            // A move is better than a copy followed by a removal: with a move, the message is in exactly
+            // one mailbox at any moment.
             match leaving.next() {
                 Some(copy) => self.moves.entry((copy.mailbox, *new)).or_default().add(email, copy.uid),
                 None => {

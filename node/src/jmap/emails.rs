@@ -72,7 +72,7 @@ impl<'s> EmailFinder<'s> {
         Ok(snapshot)
     }
 
-    /// Returns the Emails in the order of the identifiers; `None` for each Email that does not exist.
+    /// Returns the Emails in the same order as `ids`, with `None` for each Email that does not exist.
     pub(super) async fn find(&mut self, ids: &[EmailId]) -> Result<Vec<Option<Email>>> {
         let (store, account) = (self.store, self.account);
         let places: Vec<_> = ids.iter().map(|id| store.copies(account, id.body())).collect();

@@ -1,4 +1,4 @@
-//! Errors of method calls and of single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
+//! Errors of method calls, and errors for single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
 
 use serde_json::{Map, Value, json};
 use sterna_storage::Error;

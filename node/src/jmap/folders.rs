@@ -139,7 +139,7 @@ mod tests {
     fn draft_flag_changes_mailbox_state() {
         let mut folders = folders(&[("INBOX", None)]);
         let before = MailboxState::of(&folders);
-        // Setting `$draft` changes `unreadEmails`, but no counter other than HIGHESTMODSEQ.
+        // Setting `$draft` changes `unreadEmails`. Among the store's counters, only HIGHESTMODSEQ changes.
         folders.list[0].counters.highest_modseq.0 += 1;
         assert_ne!(MailboxState::of(&folders), before);
     }

@@ -80,7 +80,7 @@ impl FromStr for EmailId {
 }
 
 /// Identifier of a Thread: a hash of the Message-ID of the Thread's first message. Every reply names that
-/// Message-ID in References, so every node can compute the identifier from a single message, and the
+/// Message-ID in References. Any node can therefore compute the identifier from a single message. The
 /// identifier never changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct ThreadId(u64);

@@ -55,7 +55,7 @@ impl MessageList {
 /// This node's cache of message lists.
 pub(super) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
-    /// Locks that keep two requests from reading the same messages. Several mailboxes share each lock.
+    /// These locks prevent two requests from reading the same messages. Several mailboxes share each lock.
     turns: [tokio::sync::Mutex<()>; 64],
 }
 

@@ -4,12 +4,12 @@
 //! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. All copies refer to
 //!   the same body. The references to a body are stored by account, so the copies can be found from the id
 //!   (`emails`).
-//! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Every node understands it, and reads
+//! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Any node can parse a state, and read
 //!   the later changes from the change logs. The answer is `cannotCalculateChanges` if a log no longer
-//!   reaches back that far, a mailbox was deleted, or data was lost (`state`, `email_changes`).
+//!   reaches back to that state, a mailbox was deleted, or data was lost (`state`, `email_changes`).
 //! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is
 //!   stored (`ids`).
-//! - **Queries** work on lists of all messages, which take 64 octets per message. A node keeps these lists in
+//! - **Queries** work on lists of all messages. A list takes 64 octets per message. A node keeps the lists in
 //!   a cache of limited size, and adds new messages to them (`message_list`). A query takes memory for its
 //!   rows from the node's budget (`email_rows`).
 //! - **Uploads** are stored as messages that were expunged at once (`MailStore::retain`).

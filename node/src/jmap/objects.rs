@@ -33,8 +33,8 @@ impl GetArguments {
         self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
     }
 
-    /// Returns the response with the objects that `ids` requests. `objects` must contain all objects of the
-    /// type.
+    /// Returns the response with the objects that are named in `ids`. `objects` must contain all objects of
+    /// the type.
     pub(super) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
         let id = |object: &Map<String, Value>| object["id"].as_str().unwrap_or_default().to_owned();
         let mut not_found = Vec::new();

@@ -111,7 +111,7 @@ impl Watcher {
 
     /// Returns the change since the last event, if there is one. Also starts watching new mailboxes.
     async fn changed(&mut self) -> Result<Option<PushEvent>> {
-        // The watches are set first, so that no change is missed after the states were read.
+        // The watches are set before the states are read, so that no change is missed.
         self.watch().await?;
         let new = States::read(&self.context.mail.store, self.account.id).await?;
         // A new client gets no initial event, because it reads the states itself.

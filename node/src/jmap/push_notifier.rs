@@ -48,7 +48,7 @@ impl Notifier {
     /// Runs until it is cancelled.
     pub(super) async fn run(mut self) {
         loop {
-            // The watch is set first, so that no change is missed after the states were read.
+            // The watch is set before the states are read, so that no change is missed.
             let (began, watch) = (Instant::now(), self.watch().await);
             let mut pause = limits::JMAP_PUSH_CHECK_INTERVAL;
             let result = match self.notify().await {

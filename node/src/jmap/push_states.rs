@@ -47,8 +47,8 @@ impl States {
         self.by_type().map(hash).into()
     }
 
-    /// Returns a `StateChange` with each type in `types` whose hash differs from its hash in `known`. Returns
-    /// `None` if none of these types has changed.
+    /// Returns a `StateChange` for the changed types among `types`, or `None` if none has changed. A type has
+    /// changed if its current hash differs from its hash in `known`.
     pub(super) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
         let (hashes, mut changed) = (self.hashes(), Map::new());
         for (at, (name, state)) in self.by_type().into_iter().enumerate() {

@@ -89,8 +89,8 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     given.check("")?;
     let mut results = SetResults::default();
     for (at, (name, object)) in given.create.unwrap_or_default().into_iter().enumerate() {
-        // The number of creations attempted per call is limited, because each attempt costs a DNS lookup even
-        // if it is refused.
+        // A call may attempt only a limited number of creations, because even a refused attempt costs a DNS
+        // lookup.
         let created =
             if at < limits::PUSH_SUBSCRIPTIONS { create(request, &object).await } else { Err(too_many()) };
         match created {
@@ -130,7 +130,7 @@ fn check_properties(object: &Value, allowed: &[&str]) -> Result<(), SetError> {
     }
 }
 
-/// Returns the expiry time that the client wants, capped at the latest time allowed, in whole seconds.
+/// Returns the requested expiry time in whole seconds. The result is capped at the latest time allowed.
 fn expiry(object: &Value, now: Timestamp) -> Result<Timestamp, SetError> {
     let latest = now.plus(limits::PUSH_LIFETIME);
     let wanted = match property::<Option<String>>(object, "expires")? {

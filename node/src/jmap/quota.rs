@@ -44,8 +44,8 @@ async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>>
 /// The state if the account has no quota.
 const NO_QUOTA: &str = "0";
 
-/// Returns the state: a hash of all properties except `used`, then a dot, then `used`. Two states thus show
-/// whether only `used` has changed.
+/// Returns the state: a hash of all properties except `used`, then a dot, then `used`. Comparing two states
+/// therefore shows whether only `used` has changed.
 fn state_of(objects: &[Map<String, Value>]) -> String {
     let Some(mut quota) = objects.first().cloned() else { return NO_QUOTA.to_owned() };
     let used = quota.remove("used").unwrap_or_default();

@@ -309,7 +309,7 @@ struct DownloadQuery {
     media_type: Option<String>,
 }
 
-/// Sends a file, with headers that make a browser save the file and never execute its content.
+/// Sends a file. The headers instruct a browser to save the file and never to execute its content.
 async fn download(
     State(context): State<Arc<JmapContext>>,
     Extension(account): Extension<Arc<Account>>,

@@ -1,4 +1,4 @@
-//! `SearchSnippet/get` (RFC 8621 §5): marks what a search has found in subjects and texts.
+//! `SearchSnippet/get` (RFC 8621 §5): highlights the search matches in subjects and message bodies.
 
 use futures::future::try_join_all;
 use serde::Deserialize;

@@ -115,8 +115,8 @@ pub(super) struct HashedMailbox {
     pub(super) uid_validity: u32,
     /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
-    /// 24-bit hash of HIGHESTMODSEQ and of the numbers of all, unseen and deleted messages. The numbers alone
-    /// miss changes of `$draft` and of Threads.
+    /// 24-bit hash of HIGHESTMODSEQ and the three message counts: total, unseen and deleted. The counts alone
+    /// would not reveal changes of `$draft` or of Threads.
     pub(super) counts: u32,
 }
 

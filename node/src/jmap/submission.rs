@@ -57,7 +57,7 @@ struct EnvelopeAddress {
     parameters: Option<Map<String, Value>>,
 }
 
-/// Returns the response, and the response of the implicit `Email/set` if there is one.
+/// Runs `EmailSubmission/set`. Returns its response, and the response of the implicit `Email/set`, if any.
 pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<(Value, Option<Value>)> {
     let given: Arguments = arguments(given)?;
     given.set.check(STATE)?;

@@ -4,9 +4,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Follows symbolic links. A link that leaves `real_root`, a canonical path, must lead to a file of that
-/// folder's owner. The import runs as root, so a user could otherwise make the import copy any file into that
-/// user's mailbox.
+/// Follows symbolic links. `real_root` is a canonical path. If a link leads outside `real_root`, its target
+/// must have the same owner as `real_root`. The import runs as root, so without this check a user could use a
+/// link to get any file copied into their own mailbox.
 pub(super) fn resolve(real_root: &Path, path: &Path) -> io::Result<PathBuf> {
     let target = path.canonicalize()?;
     if !target.starts_with(real_root) {

@@ -19,7 +19,7 @@ use super::session::{ConnectionInfo, LoginRefusal, ScriptRequest, ScriptResult, 
 
 /// State shared by the ManageSieve sessions of a node.
 pub struct ManageSieveContext {
-    /// Time limit from accepting the connection, or from UNAUTHENTICATE, to a successful login.
+    /// Time limit for logging in. It starts when the connection is accepted, and again at UNAUTHENTICATE.
     pub login_timeout: Duration,
     /// Timeout between commands.
     pub idle_timeout: Duration,

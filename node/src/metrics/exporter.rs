@@ -58,7 +58,7 @@ impl MetricsExporter {
     }
 }
 
-/// Describes all metrics to the recorder, and creates the ones that may stay at zero.
+/// Describes all metrics to the recorder. Also creates the metrics whose value may stay at zero.
 /// `docs/reference/metrics.md` is generated from these descriptions.
 pub fn describe() {
     sterna_storage::metrics::describe();

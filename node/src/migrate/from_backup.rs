@@ -21,9 +21,9 @@ pub(crate) struct RestoredInstallation {
     pub(crate) objects: u64,
 }
 
-/// Restores the latest backup made at or before `at` into the installation that `config` names. That
-/// installation must be empty, apart from its cluster key. At its next start, the server skips the ids that
-/// may have been assigned since the backup.
+/// Restores a backup into the installation that `config` names. Uses the latest backup that is not newer than
+/// `at`. The installation must be empty, apart from its cluster key. At its next start, the server skips the
+/// ids that may have been assigned since the backup.
 pub(crate) async fn restore_all(
     config: &Config,
     at: Option<Timestamp>,

@@ -1,5 +1,5 @@
-//! `sterna migrate`: moves an installation to another metadata engine, or its bodies to another location,
-//! while no server runs on it.
+//! `sterna migrate`: moves an installation to another metadata engine, or moves its bodies to another
+//! location. No server may run on the installation during the migration.
 //!
 //! Reading order: `body_storage` (where bodies are stored), `installation` (opens what a configuration
 //! names), `run` (the migration), `from_backup` (`sterna backup restore --all`).

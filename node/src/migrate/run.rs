@@ -24,7 +24,7 @@ use crate::{cluster_key, limits};
 /// Progress of a migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MigrationProgress {
-    /// Objects processed so far, and the totals of all objects.
+    /// The objects processed so far, and the totals for all objects.
     Objects(ObjectProgress, ObjectTotals),
     /// Keys processed so far, and the total number of keys if it is known.
     Keys(PassProgress, Option<u64>),
@@ -49,7 +49,7 @@ pub enum MigrationResult {
     Now {
         /// Checksums of the old and the new installation, or `None` if an earlier run has compared the two.
         sums: Option<(Vec<SubspaceChecksum>, Vec<SubspaceChecksum>)>,
-        /// Objects in the new location, if this run has moved bodies.
+        /// Totals of the objects in the new location, if this run has moved bodies.
         objects: Option<ObjectTotals>,
     },
 }
@@ -194,8 +194,8 @@ impl MigrationRun<'_> {
     async fn sync_metadata(&mut self) -> anyhow::Result<PassResult> {
         let (known, watcher) = (AtomicU64::new(0), self.watcher);
         let told_keys = |stand: &PassProgress| {
-            // The first pass of a run may cover only the rest of a pass that an earlier run began. The total
-            // number of keys is therefore known only from the second pass on.
+            // A run may begin by finishing a pass that an earlier run started, so its first pass may not see
+            // all keys. The total number of keys is therefore known only from the second pass on.
             let before = if stand.pass > 1 { known.load(Ordering::Relaxed) } else { 0 };
             watcher(MigrationProgress::Keys(*stand, (before >= stand.pairs).then_some(before)));
             known.fetch_max(stand.pairs, Ordering::Relaxed);
@@ -236,8 +236,8 @@ impl MigrationRun<'_> {
         Ok(Some(here))
     }
 
-    /// Returns the heartbeats of the old installation's servers, and fails if one of them changes during a
-    /// short wait. Only FoundationDB needs the wait, because this process has locked any other engine.
+    /// Returns the heartbeats of the old installation's servers. Fails if a heartbeat changes during a short
+    /// wait. Only FoundationDB needs the wait: with the other engines, this process has locked the data.
     async fn check_no_servers(&self) -> anyhow::Result<BTreeMap<Bytes, Bytes>> {
         let seen = self.mover.heartbeats().await.map_err(into_anyhow)?;
         if self.journey.old.metadata.engine != MetadataEngine::FoundationDb || seen.is_empty() {

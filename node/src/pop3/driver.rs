@@ -207,8 +207,8 @@ impl Driver {
         }
     }
 
-    /// Runs a step. The futures of the steps are boxed, because a session's task takes as much memory as its
-    /// largest future, while most sessions only wait for their client.
+    /// Runs a step. The futures of the steps are boxed to save memory. A session's task takes as much memory
+    /// as its largest future, although most sessions only wait for their client.
     async fn take(&mut self, step: Step) -> io::Result<Flow> {
         match step {
             Step::Continue => {}

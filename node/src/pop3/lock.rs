@@ -30,8 +30,8 @@ struct Inner {
 /// A held lock. If it is dropped without [`MaildropLock::release`], a background task releases it.
 pub(super) struct MaildropLock(Option<LocalLock>);
 
-/// An account's entry in this node's set of locks. The entry is removed only after the lock in the store, so
-/// that a late unlock never releases the lock of a newer session.
+/// An account's entry in this node's set of locks. The lock in the store is released first, and then this
+/// entry is removed. This order ensures that a late unlock never releases the lock of a newer session.
 struct LocalLock {
     locks: Arc<Inner>,
     account: AccountId,
@@ -50,8 +50,8 @@ impl MaildropLocks {
         if !self.0.held.lock().insert(account) {
             return Ok(None);
         }
-        // The guard is created before the commit, which may succeed even if it returns an error or is
-        // cancelled.
+        // The guard is created before the commit, because the commit may take effect even if it returns an
+        // error or is cancelled.
         let mut lock = MaildropLock(Some(LocalLock { locks: Arc::clone(&self.0), account, is_stored: true }));
         match self.0.store.lock_maildrop(account, self.0.holder).await {
             Ok(true) => Ok(Some(lock)),

@@ -70,8 +70,8 @@ impl Maildrop {
         Ok(&self.entries[position])
     }
 
-    /// Returns the number and the entry of the first message at or after `number` that is not marked as
-    /// deleted.
+    /// Finds the first message that is not marked as deleted, starting at `number`. Returns the message's
+    /// number and entry.
     pub fn first_from(&self, number: u32) -> Option<(u32, &Entry)> {
         let start = number.max(1) as usize - 1;
         let found = self.entries.get(start..)?.iter().position(|entry| !entry.deleted)?;

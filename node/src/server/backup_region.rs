@@ -1,6 +1,6 @@
 //! The parts of a node in a backup region that work without the primary region: the holding store, port 25,
-//! and the hand-over of held mail. These parts start before the other stores, which need the primary region,
-//! and stop after those stores.
+//! and the hand-over of held mail. The node's other stores need the primary region. The parts in this module
+//! start before those stores open, and stop after they close.
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl BackupRegion {
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
-        // The node can know whether it is a voter only once the Raft group `config` is readable.
+        // Until the Raft group `config` is readable, the node cannot know whether it is a voter.
         if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
             return Ok(None);
         }
@@ -139,7 +139,7 @@ impl BackupRegion {
         self.tasks.spawn(async move { stop.run_until_cancelled(all).await });
     }
 
-    /// Begins to hand over mail to the stores of the primary region.
+    /// Begins to hand over held mail to the stores of the primary region.
     pub(super) fn connect(&self, stores: &Stores) {
         self.mx.primary().opened(stores.for_hand_over());
     }
@@ -149,7 +149,7 @@ impl BackupRegion {
         OpenedEarly { mx: self.mx.clone(), api: self.api.clone() }
     }
 
-    /// Returns the connections of its listeners, by role.
+    /// Returns the connections of the listeners that this backup region has opened, by role.
     pub(super) fn connections(&self) -> Vec<(&'static str, ConnectionLimits)> {
         self.connections.clone()
     }

@@ -96,7 +96,7 @@ async fn remove_aliases(stores: &Stores) -> Result<()> {
     Ok(())
 }
 
-/// Reports deleted accounts to the mail store. Its workers then remove the mail of those accounts.
+/// Reports deleted accounts to the mail store. The store's workers then remove the mail of those accounts.
 async fn remove_accounts(stores: &Stores) -> Result<()> {
     loop {
         let deleted = stores.directory.deleted_accounts(None, limits::CLEANUP_BATCH).await?;

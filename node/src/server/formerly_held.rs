@@ -41,8 +41,8 @@ pub(super) async fn hand_over(
     Ok(())
 }
 
-/// Records which messages this node has held. The former primary region may have the same messages if it was
-/// cut off during their hand-over. The record keeps `sterna region merge` from adding them again.
+/// Records which messages this node has held, so that `sterna region merge` does not add them again. The
+/// former primary region may have the same messages, if the connection was lost during the hand-over.
 async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     let mut after = None;
     loop {

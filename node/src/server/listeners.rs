@@ -78,7 +78,7 @@ impl BoundListener {
     }
 }
 
-/// Binds all ports that are not open yet. If one port cannot be bound, none of them is served.
+/// Binds all ports that are not open yet. If any of these ports cannot be bound, none of them is served.
 pub(super) fn bind(
     config: &Config,
     runtime: &NodeContext,

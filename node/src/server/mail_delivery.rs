@@ -62,7 +62,7 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
     Ok(Worker::new(parts, &config.queue.worker_config()))
 }
 
-/// Creates the sender of reports to other domains.
+/// Creates the component that sends reports to other domains.
 pub(super) fn report_sender(config: &Config, runtime: &NodeContext) -> anyhow::Result<ReportSender> {
     Ok(ReportSender {
         observer: runtime.observer.clone(),

@@ -1,5 +1,5 @@
-//! Daily upkeep of mailboxes: deletes old messages in Junk and Trash if the domain is configured to do so,
-//! and warns the owners of mailboxes that are almost full.
+//! Daily upkeep of mailboxes. Deletes old messages in Junk and Trash, if that is configured for the domain.
+//! Also warns the owners of mailboxes that are almost full.
 
 use std::time::Duration;
 
@@ -37,8 +37,8 @@ pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, st
     });
 }
 
-/// Claims today's upkeep. Returns the time by the store clock, or `None` if another run has claimed it
-/// already. The store clock is used so that a node with a fast clock does not delete new messages.
+/// Claims today's upkeep. Returns the time by the store clock, or `None` if another run has already claimed
+/// the upkeep. The store clock is used so that a node with a fast clock does not delete new messages.
 async fn begin_day(database: &Database) -> Result<Option<Timestamp>> {
     let begin = database.run(async |tx| {
         let now = tx.now().await?;

@@ -70,7 +70,7 @@ struct ShutdownSignals {
     interrupt: Signal,
 }
 
-/// Background tasks of the stores. The sessions need these tasks, so the tasks stop after the sessions.
+/// Background tasks of the stores. Sessions need these tasks, so the tasks stop only after all sessions end.
 struct Workers {
     tasks: TaskTracker,
     stop: CancellationToken,

@@ -1,5 +1,5 @@
-//! The open-file limit. Each connection and each open file needs a descriptor, so connections are limited to
-//! fewer descriptors than the system allows. This way the stores can always open their files.
+//! The open-file limit. Each connection and each open file needs a descriptor. Connections may use only some
+//! of the descriptors that the system allows, so that the stores can always open their files.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sterna_gateway::limits::OUTBOUND_IDLE_CONNECTIONS;

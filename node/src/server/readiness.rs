@@ -1,6 +1,6 @@
-//! Readiness: whether the node accepts clients, and if not, why. It depends on the phase of the process, on
-//! its state as a cluster node, and on when the database last answered a commit. Commits are checked because
-//! reads can succeed even when nothing can be written.
+//! Readiness: whether the node accepts clients, and if not, why. Readiness depends on the phase of the
+//! process, the node's state in its cluster, and the time since the database last answered a commit. Commits
+//! are checked because reads can succeed even when nothing can be written.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -110,9 +110,9 @@ impl Readiness {
         self.inner.is_mx_open.subscribe()
     }
 
-    /// Keeps the readiness up to date, and never returns. Makes a probe commit to `database`, the mail
-    /// database, if no commit was answered for a while. Logs changes of the readiness, and decides whether
-    /// port 25 is open.
+    /// Keeps the readiness up to date, and never returns. `database` is the mail database. If it has answered
+    /// no commit for a while, this task makes a probe commit. The task also logs changes of the readiness,
+    /// and decides whether port 25 is open.
     pub async fn watch(self, database: Database) {
         let commits = self.inner.commits.get_or_init(|| database.commit_activity()).clone();
         let mut was_ready = true;

@@ -35,7 +35,7 @@ struct Inner {
 pub(crate) struct MergeReport {
     /// Each mailbox that received messages in the former primary region, with the address of its account.
     pub(crate) mailboxes: Vec<(Address, MergedMailbox)>,
-    /// Accounts that do not exist here, each with the number of its messages that are therefore not merged.
+    /// Accounts that do not exist here, each with its number of messages. These messages are not merged.
     pub(crate) missing: Vec<(Address, u64)>,
     pub(crate) queue: MergedQueue,
 }

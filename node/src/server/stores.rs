@@ -57,8 +57,8 @@ impl Stores {
         let settings = QueueConfig { single_node: is_alone, ..QueueConfig::default() };
         let queue =
             Queue::open(database.clone(), bodies.clone(), settings).await.context("opening the queue")?;
-        // The queue has registered this process by now. A migration that started too early to see the
-        // registration has already set its mark, so the mark is checked again here.
+        // The queue has registered this process by now. A migration may have started too early to see that
+        // registration. Such a migration has already set its mark, so the mark is checked again here.
         refuse_to_serve(&database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);
@@ -180,8 +180,8 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
     Ok(bodies)
 }
 
-/// Returns an error if no server may run on this installation: it was migrated, or a migration into it is
-/// unfinished.
+/// Returns an error if no server may run on this installation. That is the case if the installation was
+/// migrated elsewhere, or if it is the target of an unfinished migration.
 async fn refuse_to_serve(database: &Database) -> anyhow::Result<()> {
     match standing(database).await? {
         MigrationState::Active => Ok(()),

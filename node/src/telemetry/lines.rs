@@ -11,9 +11,9 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 use super::SpanExport;
 use crate::config::{LogFormat, LogSection};
 
-/// Filter directives that precede the configured ones. openraft is silenced because it logs every failed
-/// heartbeat to a node that is down, and its callers log the errors that matter. Spans are left out because
-/// they are meant for [`SpanExport`].
+/// Filter directives that precede the configured ones. openraft is restricted to errors, because it logs
+/// every failed heartbeat to a node that is down. The callers of openraft log the failures that matter.
+/// Spans are left out because they are meant for [`SpanExport`].
 const QUIET: &str = "openraft=error,sterna_spans=off";
 
 /// Starts logging for this process. `RUST_LOG` takes precedence over the configured level.
@@ -33,8 +33,8 @@ pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<
 }
 
 /// Makes the subscriber consult the filter again for each enabled log line. A layer's filter caches its last
-/// answer per thread. Without this wrapper, a library that only asks whether a level is enabled could leave a
-/// negative answer in that cache, which would suppress the next line.
+/// answer per thread. A library that only asks whether a level is enabled can leave a negative answer in that
+/// cache. Without this wrapper, that answer would suppress the next line.
 fn asked_each_time(filter: EnvFilter) -> impl Filter<Registry> {
     filter.and(dynamic_filter_fn(|_, _| true).with_max_level_hint(LevelFilter::TRACE))
 }
@@ -55,8 +55,8 @@ mod tests {
     fn query_for_disabled_level_loses_no_line() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         let lines = fmt::layer().with_writer(file.reopen().expect("writable"));
-        // The directive for a span makes queries such as `enabled!` reach the filter, just as queries from
-        // the `log` crate do.
+        // With a directive for a span, queries such as `enabled!` reach the filter, just as queries from the
+        // `log` crate do.
         let filter = asked_each_time(filter("info,[absent]=debug").expect("valid"));
         assert_eq!(filter.max_level_hint(), Some(LevelFilter::DEBUG));
         tracing::subscriber::with_default(

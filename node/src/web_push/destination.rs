@@ -8,7 +8,8 @@ use url::{Host, Url};
 
 use crate::limits;
 
-/// Networks that are not part of the public internet (RFC 6890), or that tunnel to any IPv4 address.
+/// Networks that are not part of the public internet (RFC 6890), and networks that tunnel to arbitrary IPv4
+/// addresses.
 const SPECIAL_NETWORKS: [&str; 19] = [
     "0.0.0.0/8",
     "10.0.0.0/8",

@@ -136,8 +136,8 @@ async fn slow_readers_leave_half_of_memory_budget() {
     }
     let mut client = selected(&node).await;
     let mut last = slow.pop().expect("one of twenty");
-    // A client that got no read-ahead memory, and a client that connects later, both still receive the whole
-    // message.
+    // Both clients still receive the whole message: the one that got no read-ahead memory, and the one that
+    // connects later.
     client.send(b"a FETCH 1 BODY.PEEK[]\r\n").await;
     assert_eq!(client.line().await, head);
     for reader in [&mut last, &mut client] {
@@ -215,8 +215,8 @@ async fn idle_reports_message_after_failed_read() {
     let node = Node::start(&Setting { engine: Some(engine), ..Setting::default() }).await;
     let mut client = selected(&node).await;
     let message = b"Subject: x\r\n\r\nx\r\n";
-    // The store makes additional commits for the first message, so that message is delivered before the fault
-    // is armed.
+    // The first message is delivered before the fault is armed, because the store makes additional commits
+    // for the first message.
     node.file("INBOX", Flags::default(), message.to_vec()).await;
     client.send(b"n NOOP\r\n").await;
     while !client.line().await.expect("an answer").starts_with("n OK") {}

@@ -1,5 +1,5 @@
-//! A QRESYNC client that disconnects at any moment and reconnects after random changes must end up with the
-//! same state as a fresh client (RFC 7162 §6).
+//! A QRESYNC client disconnects at a random moment, and reconnects after random changes. It must end up with
+//! the same state as a fresh client (RFC 7162 §6).
 
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@
 //! server must send, where `<*>` matches anything. `C2:` and `S2:` are a second connection, `C3:` and `S3:` a
 //! third. `S: <close>` is the end of the connection, `S: <TLS>` the client's handshake.
 //!
-//! Before the first line each connection reads the greeting and logs in, unless there is a line `@raw`.
+//! Each connection first reads the greeting and logs in, unless the transcript has a line `@raw`.
 //! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2.
 //! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message with the internal date
 //! 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, `@limit` the APPEND limit, `@notice`

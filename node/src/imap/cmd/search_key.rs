@@ -46,7 +46,7 @@ pub(super) enum Key {
     And(Vec<Key>),
 }
 
-/// Days before, on, or since a given day.
+/// A condition on a date: before, on, or since a given day.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Days {
     Before(Day),

@@ -63,7 +63,7 @@ pub(super) async fn match_in_store(
     Ok(())
 }
 
-/// Adds to `found` the messages that can be shown to match from the columns alone. Returns the messages that
+/// Evaluates the search on the columns alone, and adds the matches to `found`. Returns the messages that
 /// remain undecided.
 async fn match_in_columns(
     (loader, call): (ColumnLoader<'_>, Option<&mut CommandContext<'_>>),

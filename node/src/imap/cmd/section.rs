@@ -59,8 +59,8 @@ pub(super) async fn find(
     Ok(Content::Octets(range))
 }
 
-/// Writes a section, or the part of it that a partial requests, as the value of a FETCH item. The item's name
-/// is already written, except for the offset of the partial. If this function returns
+/// Writes a section as the value of a FETCH item. With a partial, writes only the requested range. The item's
+/// name is already written, except for the offset of the partial. If this function returns
 /// `CommandError::Refused`, nothing was sent, and the caller removes what was added to the buffer.
 pub(super) async fn write(
     call: &mut CommandContext<'_>,

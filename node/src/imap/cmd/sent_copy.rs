@@ -10,11 +10,11 @@ use super::context::CommandContext;
 use super::message_loader::{MessageLoader, RequiredData, UidBatch};
 use crate::imap::response::CommandResult;
 
-/// Number of messages at the end of the mailbox that are searched for the copy.
+/// The search for the copy covers this many messages at the end of the mailbox.
 const MESSAGES: u32 = 50;
 
-/// Returns the location of a copy with the same Message-ID that the server has already stored. `summary` is
-/// the summary of the message that the client appends.
+/// Returns the location of the copy that the server has already stored. The copy is found by its Message-ID.
+/// `summary` is the summary of the message that the client appends.
 pub(super) async fn find(
     call: &CommandContext<'_>,
     key: MailboxKey,

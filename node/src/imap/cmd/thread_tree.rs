@@ -79,8 +79,8 @@ struct Builder {
     messages: Vec<ThreadMessage>,
     /// Parent of each node.
     parents: Vec<u32>,
-    /// For each dummy, the earliest child, which determines where the dummy is sorted; `NONE` if the dummy
-    /// was removed.
+    /// The earliest child of each dummy, or `NONE` if the dummy was removed. That child provides the dummy's
+    /// sort key.
     firsts: Vec<u32>,
 }
 

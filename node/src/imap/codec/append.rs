@@ -94,8 +94,8 @@ impl Cursor<'_> {
     }
 }
 
-/// Parses `line`, the text that follows a message literal of the given `form`, up to but not including the
-/// next literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
+/// Parses `line`, the text after a message literal and before the next literal. `form` is the form of the
+/// preceding literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
 pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<Option<AppendOptions>> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;
@@ -126,8 +126,8 @@ pub enum PartsEnd {
     Command,
 }
 
-/// Parses `line`, the text that follows a TEXT part of the given `form` in a CATENATE list, up to but not
-/// including the next literal.
+/// Parses `line`, the text after a TEXT part of a CATENATE list and before the next literal. `form` is the
+/// form of the preceding TEXT part.
 pub fn next_parts(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<NextParts> {
     let mut cursor = Cursor::new(line);
     cursor.literal_end(form)?;

@@ -93,8 +93,8 @@ pub enum Command {
         /// Requested items.
         items: Vec<StatusItem>,
     },
-    /// `APPEND` or `REPLACE` without a literal. If the command has literals, its messages are streamed
-    /// separately.
+    /// `APPEND` or `REPLACE` without a literal. A command with message literals takes another path, which
+    /// streams the messages.
     Append(AppendArguments),
     /// `COMPRESS DEFLATE` (RFC 4978).
     Compress,

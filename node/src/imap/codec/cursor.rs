@@ -280,8 +280,8 @@ impl<'a> Cursor<'a> {
     }
 
     /// Parses a `flag-list`. With `bare`, also accepts flags without parentheses, as STORE allows. Ignores
-    /// `\Recent`, which old clients send back (RFC 3501 §2.3.2), and the system flags of other servers, which
-    /// occur in migrated mail.
+    /// `\Recent`, which old clients send back (RFC 3501 §2.3.2). Also ignores the system flags of other
+    /// servers, which occur in migrated mail.
     pub fn flags(&mut self, bare: bool) -> Parse<Flags> {
         let mut flags = Flags::default();
         if self.peek() == Some(b'(') {

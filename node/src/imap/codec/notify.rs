@@ -17,7 +17,7 @@ struct ParsedEvents {
 }
 
 impl Events {
-    /// Returns the events that are in either set.
+    /// Returns the events that are in at least one of the two sets.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
         Self {

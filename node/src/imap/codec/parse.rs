@@ -44,7 +44,7 @@ pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
 }
 
 /// Parses an APPEND or REPLACE up to a literal that starts at the end of `line`. Returns the tag and the
-/// arguments; the arguments are `None` if the literal is the mailbox name. Returns `None` for other commands.
+/// arguments, or `None` for any other command. The arguments are `None` if the literal is the mailbox name.
 pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
     let mut cursor = Cursor::new(line);
     let tag = tag(&mut cursor).ok()?;

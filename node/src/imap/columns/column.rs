@@ -75,9 +75,9 @@ impl Column {
         set.ranges().map(move |range| before(&|uid| uid < range.start())..before(&|uid| uid <= range.end()))
     }
 
-    /// Returns a new column with the messages of this column for which `keep` is true, and the messages of
-    /// `added`. No message may be in both columns. If `is_ranked` is set, this column must have ranks, and
-    /// the result gets ranks too.
+    /// Merges this column and `added` into a new column. A message of this column is included only if `keep`
+    /// is true for it. The two columns must not have a message in common. If `is_ranked` is set, this column
+    /// must have ranks, and the result gets ranks too.
     pub(in crate::imap) fn merged(&self, keep: impl Fn(Uid) -> bool, added: &Self, is_ranked: bool) -> Self {
         let mut merged = Self::default();
         merged.uids.reserve_exact(self.len() + added.len());

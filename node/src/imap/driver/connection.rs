@@ -71,7 +71,7 @@ pub(super) struct ImapConnection {
     pub(super) failed_logins: u32,
     /// The version that the directory had when the account was last checked.
     pub(super) directory_version: u64,
-    /// Watches on the mailboxes that the client has named in NOTIFY.
+    /// The watches for the mailboxes that the client has named in NOTIFY.
     // The mutex is never locked. It only makes the connection `Sync`, so that references to the connection
     // can be shared.
     pub(super) watches: Option<Box<Mutex<Watches>>>,
@@ -325,8 +325,8 @@ impl ImapConnection {
                 status.write(&mut self.output, tag);
                 match status.kind {
                     Condition::Bad => return self.count_error(),
-                    // Reset the count on success, so that a client that regularly sends one invalid command
-                    // is not disconnected after some days.
+                    // Reset the count on success. Otherwise a client that regularly sends one invalid command
+                    // would be disconnected after some days.
                     Condition::Ok if self.session.state() > State::NotAuthenticated => self.errors = 0,
                     Condition::Ok | Condition::No => {}
                 }

@@ -1,6 +1,6 @@
 //! IDLE (RFC 9051 §6.3.13): reports mailbox changes as they happen. An idle connection holds no buffers, and
 //! only remembers which snapshot of the mailbox its client knows. While nothing changes, a periodic
-//! `* OK Still here` shows both sides, and the routers between them, that the connection is alive.
+//! `* OK Still here` signals to both sides and to the routers between them that the connection is alive.
 
 use std::time::Duration;
 
@@ -52,8 +52,8 @@ impl ImapConnection {
                 notice = Instant::now() + interval;
             }
             self.flush().await?;
-            // Between two updates the connection counts as being between commands, unless part of a line has
-            // arrived.
+            // While the connection waits for an update, no command counts as in progress, unless part of a
+            // line has arrived.
             let between = self.input.is_empty();
             tokio::select! {
                 filled = self.read_more(deadline, between) => filled?,

@@ -1,4 +1,4 @@
-//! Watches on the mailboxes for which a client has requested notifications with NOTIFY. The watches last as
+//! The watches that detect changes in the mailboxes that a client has named in NOTIFY. The watches last as
 //! long as the connection does.
 
 use std::collections::HashSet;
@@ -41,8 +41,8 @@ pub(super) struct Watches {
 }
 
 impl Watches {
-    /// Waits for the next change and returns its target. This ends the watch of that target. Returns `None`
-    /// if there are no watches.
+    /// Waits for the next change and returns its target. The change ends the watch of that target. Returns
+    /// `None` if there are no watches.
     pub(super) async fn next(&mut self) -> Option<Target> {
         let target = self.running.next().await?;
         self.targets.remove(&target);

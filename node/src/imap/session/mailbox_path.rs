@@ -1,5 +1,5 @@
-//! Mailbox names as a user sees them: the user's own mailboxes, and the mailboxes of other accounts, which
-//! are below one of two roots (RFC 2342). `Other Users/ann@example.org/INBOX` is Ann's INBOX, and
+//! Mailbox names as a user sees them. Mailboxes of accounts other than the user's own are listed below one of
+//! two roots (RFC 2342). `Other Users/ann@example.org/INBOX` is Ann's INBOX, and
 //! `Shared/support@example.org/INBOX` is the INBOX of a team.
 
 use std::fmt;

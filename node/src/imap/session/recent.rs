@@ -8,7 +8,7 @@ use sterna_storage::types::{AccountId, MailboxId};
 
 use crate::limits;
 
-/// For each mailbox, a UID below which all messages were reported to a session.
+/// One UID per mailbox. All messages below that UID were already reported to a session as recent.
 #[derive(Debug, Clone)]
 pub struct RecentMarks(Cache<(AccountId, MailboxId), u32>);
 

@@ -6,9 +6,9 @@ use sterna_storage::types::Secret;
 use super::rule::Rule;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 
-/// The first name level of all public folders. Folders below this level get no special use. With a special
-/// use, mail in a public Trash would expire, and a right on a public INBOX would allow a user to send as the
-/// mailbox.
+/// The first level in the names of all public folders. Folders below this level get no special use.
+/// Otherwise mail in a public Trash would expire, and a right on a public INBOX would allow a user to send
+/// as the mailbox.
 pub(super) const PUBLIC_LEVEL: &str = "Public";
 
 /// Decodes the name of a folder. A name that is not valid modified UTF-7 is returned unchanged.
@@ -16,7 +16,7 @@ pub(super) fn decode_name(name: String) -> String {
     decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or(name)
 }
 
-/// The contents of a backup that are imported. Server-wide rules are not imported, and are only counted.
+/// The parts of a backup that are imported. Server-wide rules are only counted, not imported.
 #[derive(Debug, Default)]
 pub(crate) struct Backup {
     pub(crate) domains: Vec<Domain>,
@@ -50,7 +50,7 @@ pub(crate) struct Group {
     pub(super) members: Vec<String>,
 }
 
-/// The users that a permission is for.
+/// The users to whom a permission applies.
 #[derive(Debug)]
 pub(crate) enum Holder {
     Account(String),

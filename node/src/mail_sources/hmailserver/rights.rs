@@ -1,6 +1,6 @@
 //! Translates the permissions of a public folder into an access control list. In hMailServer only one
-//! permission applies to a user: the user's own, or else the permission of the user's first group, or else
-//! the permission for anyone on the server.
+//! permission applies to a user. The order of precedence is: the user's own permission, the permission of the
+//! user's first group, the permission for anyone on the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::backup::{Folder, Group, Holder};
 /// case, or `anyone`.
 pub(crate) type Entries = BTreeMap<(String, bool), Rights>;
 
-/// Returns the access control list for a folder of a shared mailbox in `domain`, and a list of the
+/// Returns the access control list for a folder of a shared mailbox in `domain`. Also returns the
 /// permissions that could not be translated. `accounts` contains the addresses of all accounts that came from
 /// hMailServer, in lower case.
 pub(crate) fn public_rights(

@@ -7,7 +7,7 @@ use super::attributes::Attributes;
 pub(crate) struct Rule {
     pub(super) name: String,
     pub(super) is_active: bool,
-    /// Whether all criteria must match, instead of at least one. Without criteria the rule never applies.
+    /// Whether all criteria must match; otherwise one is enough. A rule without criteria never applies.
     pub(super) needs_all: bool,
     pub(super) criteria: Vec<Criterion>,
     pub(super) actions: Vec<Action>,

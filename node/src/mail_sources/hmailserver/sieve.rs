@@ -1,6 +1,6 @@
 //! Translates the rules of an account into a Sieve script. hMailServer decides where a message goes only
-//! after the last rule has run. The translated rules therefore only set variables, and the end of the script
-//! files or discards the message.
+//! after the last rule has run. The translated rules therefore only set variables. At its end, the script
+//! stores or discards the message.
 
 use sterna_gateway::sieve::Script;
 
@@ -124,7 +124,8 @@ fn test(criterion: &Criterion) -> Result<String, String> {
     }
 }
 
-/// Returns a test that compares a header field, or the body if `header` is `None`.
+/// Returns a test that compares a header field with `value`. If `header` is `None`, the test compares the
+/// body instead.
 fn text_test(header: Option<&str>, comparison: Comparison, value: &str) -> Result<String, String> {
     let (how, key, may_match_empty) = match comparison {
         Comparison::Equals | Comparison::NotEquals => (":is", string(value), value.is_empty()),
@@ -149,7 +150,7 @@ fn text_test(header: Option<&str>, comparison: Comparison, value: &str) -> Resul
 
 /// Returns a test that compares the number in a field, such as a spam score. hMailServer treats text that is
 /// not a number as 0. `i;ascii-numeric` treats such text and negative numbers as infinite, and ignores
-/// fractions (RFC 4790 §9.1.1). Regular expressions cover these cases.
+/// fractions (RFC 4790 §9.1.1). The test uses regular expressions to handle these cases.
 fn number_test(header: &str, comparison: Comparison, number: u32) -> String {
     let name = string(header);
     let matches = |pattern: &str| format!("header :index 1 :regex {name} \"{pattern}\"");

@@ -143,7 +143,7 @@ impl MailSource for HMailAccount<'_> {
     }
 }
 
-/// Returns what a folder contains, by name in lower case.
+/// Returns the entries of a folder, keyed by their names in lower case.
 fn entries(folder: &Path) -> anyhow::Result<Listing> {
     let named = |entry: fs::DirEntry| (entry.file_name().to_string_lossy().to_lowercase(), entry.path());
     let read = fs::read_dir(folder).and_then(|entries| entries.map(|entry| entry.map(named)).collect());
@@ -151,7 +151,8 @@ fn entries(folder: &Path) -> anyhow::Result<Listing> {
 }
 
 /// Returns when a message arrived. The backup has the server's local time without a time zone. The zone is
-/// taken from the newest Received field, which the same server wrote, or else from the Date field.
+/// taken from the newest Received field, which the same server wrote. The fallback is the zone of the Date
+/// field.
 fn arrival(created: &str, text: &[u8]) -> Option<Timestamp> {
     let mut numbers = created.split(['-', ' ', ':', '.']).map(str::parse::<u16>);
     let mut next = || numbers.next()?.ok();

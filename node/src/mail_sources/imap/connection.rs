@@ -85,7 +85,7 @@ pub(super) struct Connection {
     tag: u32,
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
-    /// Number of complete responses so far that contained a literal.
+    /// Counts the responses that contained a literal and were received completely.
     pub(super) texts: u64,
 }
 

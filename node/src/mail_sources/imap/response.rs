@@ -42,8 +42,8 @@ impl Value {
 /// A response: its line, and the literals that were announced in it.
 #[derive(Debug, Default)]
 pub(super) struct Response {
-    /// The text, without the octets of literals and the last line ending. The `{n}` and the line ending
-    /// before each literal remain in the text.
+    /// The text, without the octets of literals and without the last line ending. The `{n}` and the line
+    /// ending before each literal remain in the text.
     pub(super) line: Vec<u8>,
     /// The literals, in order.
     pub(super) literals: Vec<Vec<u8>>,

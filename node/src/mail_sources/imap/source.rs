@@ -57,8 +57,8 @@ fn items(values: &[Value]) -> HashMap<String, &Value> {
     items.chunks_exact(2).map(|pair| (pair[0].text().to_ascii_uppercase(), &pair[1])).collect()
 }
 
-/// Returns a message with its UID; `None` for a response without text, such as one that reports a changed
-/// flag.
+/// Returns a message with its UID. Returns `None` if the response has no message text, for example if it only
+/// reports a changed flag.
 fn message(values: &[Value]) -> Option<(u32, SourceMessage)> {
     let items = items(values);
     let uid = items.get("UID")?.number()?;

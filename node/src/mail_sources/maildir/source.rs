@@ -17,8 +17,8 @@ use crate::mail_sources::source::{
 };
 use crate::mail_sources::{links, text};
 
-/// If a file's modification time is later than the time in its name by more than this, the file is assumed to
-/// have been copied without preserving its time. The time in the name is then used instead.
+/// How much later than the time in its name a file's modification time may be. Beyond this limit, the file is
+/// assumed to have been copied without preserving its time. The time in the name is then used instead.
 const COPIED_AFTER_SECONDS: i64 = 24 * 60 * 60;
 
 /// First octets of files that a plugin of Dovecot has compressed or encrypted.
@@ -57,7 +57,7 @@ impl MessageFile {
 
 impl Maildir {
     pub(crate) fn open(root: &Path) -> anyhow::Result<Self> {
-        // Users often give the mail user's home folder instead of the Maildir in it.
+        // Operators often pass the path of a user's home folder instead of the Maildir inside that folder.
         let below = root.join("Maildir");
         let root = if !root.join("cur").is_dir() && below.join("cur").is_dir() { below } else { root.into() };
         let folders = folders::find(&root)?;

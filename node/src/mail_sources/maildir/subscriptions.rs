@@ -5,8 +5,8 @@ use super::folders::decode_level;
 /// Names of the file in the Maildir's root. The first one that exists is used.
 pub(super) const FILE_NAMES: [&str; 2] = ["subscriptions", "courierimapsubscribed"];
 
-/// Parses the file. Since Dovecot 2.2 it begins with `V 2`, and tabs separate the levels; older versions use
-/// the separator of the namespace.
+/// Parses the file. Since Dovecot 2.2, the file begins with `V 2`, and tabs separate the levels. Older
+/// versions use the separator of the namespace.
 pub(super) fn parse(file: &str) -> Vec<Vec<String>> {
     let (separators, names) = match file.strip_prefix("V\t2\n") {
         Some(names) => (&['\t'][..], names),

@@ -1,4 +1,4 @@
-//! Quoting of lines in a message that look like the separator before the next message.
+//! Quoting of message lines that could be mistaken for the separator between two messages.
 
 use clap::ValueEnum;
 

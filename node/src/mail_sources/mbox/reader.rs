@@ -107,8 +107,9 @@ impl<R: Read + Seek> Reader<R> {
         Ok(is_field && (is_dated || after_empty))
     }
 
-    /// Reads the body by its Content-Length field. Returns `false` and reads nothing unless the next message
-    /// or the end of the file follows at that length. Such a body does not quote its `From ` lines.
+    /// Reads the body by its Content-Length field. The field is trusted only if the next message or the end
+    /// of the file follows at that length. Otherwise this method reads nothing and returns `false`. In a body
+    /// with a correct Content-Length, `From ` lines are not quoted.
     fn read_by_length(&mut self, message: &mut RawMessage) -> io::Result<bool> {
         let Some(length) = content_length(&message.text).filter(|length| *length <= self.limit_octets) else {
             return Ok(false);

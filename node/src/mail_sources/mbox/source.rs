@@ -61,8 +61,8 @@ fn finish(raw: RawMessage) -> (Vec<u8>, status::Status) {
     (text::storable(text), status)
 }
 
-/// Whether the message contains only internal data of Pine or the IMAP server of the University of
-/// Washington.
+/// Whether the message contains only internal data, as written by Pine or by the IMAP server of the
+/// University of Washington.
 fn is_internal(text: &[u8]) -> bool {
     let mut fields = header::fields(&text[..header::length(text)]);
     fields.any(|field| field.is("Subject") && field.text().starts_with(b"DON'T DELETE THIS MESSAGE"))

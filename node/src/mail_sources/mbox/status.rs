@@ -18,15 +18,15 @@ const OF_FILE: [&str; 11] = [
     "X-Evolution",
 ];
 
-/// Flags of a message, and whether the message is deleted and only waits to be removed when the file is
-/// compacted.
+/// The flags of a message, and whether the message is deleted. A deleted message stays in the file until the
+/// file is compacted.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) flags: Vec<String>,
     pub(super) is_removed: bool,
 }
 
-/// Removes the fields with flags from the text and returns the flags.
+/// Removes from `text` the header fields that store flags, and returns the flags.
 pub(super) fn take(text: &mut Vec<u8>) -> Status {
     let length = header::length(text);
     let mut status = Status::default();

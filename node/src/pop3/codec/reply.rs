@@ -28,7 +28,8 @@ impl ResponseCode {
     }
 }
 
-/// Writes `+OK text`. Callers must stay below 512 octets (RFC 1939 §3) and must not pass text from clients.
+/// Writes `+OK text`. The reply must be shorter than 512 octets (RFC 1939 §3), and must not contain text that
+/// a client has sent.
 pub fn ok(output: &mut BytesMut, text: impl Display) {
     write!(output, "+OK {text}\r\n").expect("writing to memory cannot fail");
 }

@@ -1,5 +1,5 @@
-//! Cuts a message for TOP (RFC 1939 §7): after its header, the empty line, and the requested number of body
-//! lines. The message may arrive in chunks of any size.
+//! Truncates a message for TOP (RFC 1939 §7). Keeps the header, the empty line, and the requested number of
+//! body lines. The message may arrive in chunks of any size.
 
 /// Finds the end of the TOP response in a streamed message.
 #[derive(Debug)]

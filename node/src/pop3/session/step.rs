@@ -3,8 +3,8 @@
 use sterna_gateway::login::sasl::Credentials;
 use sterna_storage::types::{Uid, UidSet};
 
-/// What the driver does next. Replies are already in the output buffer; the driver sends them when it has no
-/// further line to process, or before a step that takes time.
+/// What the driver does next. Replies are already in the output buffer. The driver sends them when it has no
+/// further line to process, and before any slow step.
 #[derive(Debug)]
 pub enum Step {
     /// Process the next line.
@@ -19,7 +19,7 @@ pub enum Step {
     /// Call [`Session::list`](super::Session::list) until it returns false, sending the output in between.
     List(Listing),
     /// Call [`Session::message_follows`](super::Session::message_follows), then stream the byte-stuffed
-    /// message; or, if it cannot be read, call
+    /// message. If the message cannot be read, instead call
     /// [`Session::retrieval_failed`](super::Session::retrieval_failed).
     Retrieve(Retrieval),
     /// Remove these messages, then call [`Session::updated`](super::Session::updated).
