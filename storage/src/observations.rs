@@ -1,5 +1,5 @@
-//! Stores this system's observations about the mail and mail hosts of other domains, grouped by day, until
-//! they are reported to those domains. The caller defines the content.
+//! Stores this system's observations about the mail and mail hosts of other domains. Observations are grouped
+//! by day, and kept until they are reported to those domains. The caller defines the content.
 
 use bytes::Bytes;
 

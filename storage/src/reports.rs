@@ -1,5 +1,5 @@
-//! Stores the reports that other mail systems send about this system's domains, by the day on which they
-//! arrived. The caller defines their content.
+//! Stores the reports that other mail systems send about this system's domains. Reports are grouped by their
+//! day of arrival. The caller defines their content.
 
 use std::time::Duration;
 

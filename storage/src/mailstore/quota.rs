@@ -23,8 +23,8 @@ impl Usage {
     }
 }
 
-/// The quota that a call must respect; `None` is unlimited. Concurrent calls can together exceed a limit, at
-/// most by the size of the messages that they add.
+/// The quota that a call must respect; `None` is unlimited. Concurrent calls can together exceed a limit. The
+/// excess is at most the size of the messages that they add.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Quota {
     /// Maximum octets of the account.

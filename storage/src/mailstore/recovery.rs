@@ -52,8 +52,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns the number of the first data loss after loss number `losses` that has a complete record of
-    /// UIDNEXT values.
+    /// Finds the next data loss for which all UIDNEXT values were recorded, and returns its number. The
+    /// search starts after loss number `losses`.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }
@@ -64,7 +64,7 @@ impl MailStore {
         at_loss::first_lost_uid(&mut self.inner.db.begin(), loss, mailbox).await
     }
 
-    /// Returns the state of an account that is in the directory of domains and accounts.
+    /// Returns the mail store's state for an account that the directory lists.
     pub async fn remains_of(&self, account: AccountId) -> Result<AccountAfterLoss> {
         let value = self.inner.db.begin().get_snapshot(&keys::account(account)).await?;
         Ok(match value.map(|value| MailAccountRecord::decode(&value)).transpose()? {

@@ -28,8 +28,8 @@ pub struct MailStoreConfig {
     /// Maximum number of mailboxes with a view. At the limit, another mailbox can be opened only if an idle
     /// view can be evicted.
     pub max_views: usize,
-    /// Memory limit for all views in octets, above which idle ones are evicted. A view takes 2 KiB plus 16
-    /// octets per message. Views in use by sessions stay.
+    /// Memory limit for all views, in octets. Above the limit, idle views are evicted; views that sessions
+    /// use are never evicted. A view takes 2 KiB plus 16 octets per message.
     pub view_cache_octets: u64,
     /// True if only this node commits to the store (engine `local`). Views then need not check the store for
     /// other commits.

@@ -1,5 +1,5 @@
-//! Counts and hashes the pairs read from the source or the target, by subspace, to prove to administrators
-//! that source and target are equal.
+//! Counts and hashes the key-value pairs of each subspace, separately for the source and the target. The
+//! checksums prove to administrators that both sides are equal.
 
 use std::collections::BTreeMap;
 

@@ -64,9 +64,9 @@ impl Record for TargetMarker {
     const VERSION: u8 = 1;
 }
 
-/// Returns whether the installation may serve, according to its mail database. A server calls this before it
-/// starts serving, and again after its first heartbeat in that database, so that it never serves during a
-/// migration.
+/// Returns whether the installation may serve, according to its mail database. A server calls this twice:
+/// before it starts serving, and after its first heartbeat in that database. The two checks ensure that it
+/// never serves during a migration.
 pub async fn standing(db: &Database) -> Result<MigrationState> {
     db.run(async |tx| {
         if let Some(left) = left(tx).await? {

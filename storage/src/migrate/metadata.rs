@@ -1,5 +1,6 @@
-//! One run of a metadata migration: takes over from earlier runs, makes the target equal to the source in
-//! passes over all keys, and switches to the target after a pass that finds no differences.
+//! One run of a metadata migration. The run takes over from earlier runs, then makes repeated passes over all
+//! keys and copies the differences to the target. After a pass that finds no differences, it switches to the
+//! target.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -126,9 +127,9 @@ impl MetadataMigration {
         Ok((Self { source, target, filling }, beginning))
     }
 
-    /// Compares all keys of both sides and writes the differences, in transactions of limited size. The first
-    /// pass of a run resumes where an earlier run was interrupted, and then returns `None`, since it did not
-    /// see all keys. Calls `watcher` after each page.
+    /// Compares all keys of both sides and writes the differences, in transactions of limited size. If an
+    /// earlier run was interrupted, the first pass resumes at that point. Such a pass returns `None`, because
+    /// it did not see all keys. Calls `watcher` after each page.
     pub async fn pass(
         &mut self,
         number: u32,
@@ -242,8 +243,8 @@ impl MetadataMigration {
         Side::Source.retry(async || source.run(async |tx| heartbeats(tx).await).await).await
     }
 
-    /// Marks the source durably as migrated to `to`: no server starts there from now on. `Invalid` if a
-    /// heartbeat has changed since `seen` was read; the heartbeats are compared in the transaction that
+    /// Marks the source durably as migrated to `to`. From then on no server starts on the source. `Invalid`
+    /// if a heartbeat has changed since `seen` was read; the heartbeats are compared in the transaction that
     /// writes the marker.
     pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
         self.carry_clocks().await?;
@@ -288,7 +289,7 @@ impl MetadataMigration {
     }
 
     /// Allows the target to serve. This is the last step. `has_moved_bodies` means that the objects were
-    /// copied to another bucket, which has an ownership marker.
+    /// copied to another bucket, and that this bucket has an ownership marker.
     pub async fn activate_target(&mut self, has_moved_bodies: bool) -> Result<()> {
         self.filling.is_whole = true;
         let finish = async || {

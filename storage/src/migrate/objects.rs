@@ -217,9 +217,9 @@ impl ObjectMigration {
         Ok(())
     }
 
-    /// Deletes from the target the objects that an earlier run copied and that the source no longer has.
-    /// `there` is the number of objects in the source. If it equals the number of recorded objects, no
-    /// request is sent to either bucket.
+    /// Deletes each copied object from the target if the source no longer has it. `there` is the number of
+    /// objects in the source. If `there` equals the number of recorded objects, no request is sent to either
+    /// bucket.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
         let mut left = copied_objects();

@@ -30,8 +30,8 @@ pub struct Claim {
 const FIRST_EPOCH: u64 = 1;
 
 impl Queue {
-    /// Claims at most `limit` entries that are due at `now`. Also returns the entries that an earlier call
-    /// tried to claim with an unknown outcome, and those passed to [`Queue::note_unknown_claim`].
+    /// Claims at most `limit` entries that are due at `now`. Also returns entries for which an earlier claim
+    /// had an unknown outcome. This includes the entries passed to [`Queue::note_unknown_claim`].
     pub async fn claim_due(&self, now: Timestamp, limit: usize) -> Result<Vec<Claim>> {
         let mut claims = Vec::new();
         match self.claim_due_into(now, limit, &mut claims).await {
@@ -114,7 +114,7 @@ impl Queue {
         claims
     }
 
-    /// Claims the entries whose [`Queue::put_claimed`] had an unknown outcome but was in fact committed.
+    /// Claims entries that were in fact committed, although [`Queue::put_claimed`] had an unknown outcome.
     async fn claim_late_entries(&self, now: Timestamp, claims: &mut Vec<Claim>) -> Result<()> {
         let begun = Instant::now();
         loop {

@@ -1,6 +1,6 @@
-//! Stored form of an entry. It consists of a small header, which changes with each claim; the payload, in
-//! separate pieces that are rewritten only when the payload changes; and at most one index key, by due time
-//! or by claim.
+//! Stored form of an entry. A small header changes with each claim. The payload is stored in separate pieces,
+//! which are rewritten only when the payload changes. An entry also has at most one index key, by due time or
+//! by claim.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -191,8 +191,8 @@ pub(super) fn claim_of(key: &[u8]) -> Result<(Incarnation, QueueId)> {
     Ok((Incarnation(reader.fixed()?), QueueId(reader.fixed()?)))
 }
 
-/// Wake-up counter `number`. It is incremented when an entry becomes available (added, rescheduled or
-/// released) and the last octet of the entry's id, modulo [`SIGNALS`], equals `number`.
+/// Returns the key of wake-up counter `number`. A counter is incremented when an entry is added, rescheduled
+/// or released. The last octet of the entry's id, modulo [`SIGNALS`], selects the counter.
 pub(super) fn wakeup_key(number: u8) -> Bytes {
     KeyWriter::new(subspace::DUE).u8(SIGNAL).u8(number).finish()
 }

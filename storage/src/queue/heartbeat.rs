@@ -26,8 +26,8 @@ pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
 /// heartbeats that the first release wrote.
 const NUMBER_OCTETS: usize = 8;
 
-/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value,
-/// even if it continues after other nodes have deleted its heartbeat.
+/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value.
+/// This holds even if the node keeps running after other nodes have deleted its heartbeat.
 pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
     let mut value = rand::random::<[u8; NUMBER_OCTETS]>().to_vec();
     value.push(DataFormat::CURRENT.octet());

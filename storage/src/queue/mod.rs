@@ -1,12 +1,11 @@
 //! Durable queue of messages that were accepted and are not yet delivered. A claim gives one worker in the
-//! cluster exclusive access to an entry. When to retry, and what the payload of an entry contains, is up to
-//! the caller.
+//! cluster exclusive access to an entry. The caller decides when to retry, and what the payload of an entry
+//! contains.
 //!
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
 //! them), heartbeats and the takeover of claims (when a node has stopped), entries that cannot be read,
 //! entries that may be committed late, the index of due times and waiting for the next entry. The module also
-//! stores how many recipients each account has sent mail to, and the queue ids that were known at a data
-//! loss.
+//! stores each account's count of external recipients, and the queue ids that were known at a data loss.
 
 mod claim;
 mod due_index;

@@ -1,5 +1,5 @@
-//! Counts, for each account, the external recipients to which it sends mail, so that all nodes enforce one
-//! limit. The count changes in the transaction that queues the message.
+//! Counts the external recipients of each account's mail, so that all nodes enforce one shared limit. The
+//! count changes in the transaction that queues the message.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -21,7 +21,7 @@ use crate::{Error, Result};
 /// Length of a counting period. A period begins with its first message.
 const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// Number of messages of one account that may be committed concurrently without an exact count. A message
-/// skips the read conflict if the remaining limit has room for this many messages with its recipient count.
+/// skips the read conflict if the remaining limit is at least `PARALLEL` times its number of recipients.
 const PARALLEL: u64 = 100;
 
 /// The number of external recipients of one message, and the daily limit of its sender.

@@ -25,8 +25,8 @@ pub struct QueueConfig {
     /// True if only this node uses the queue, as with the `local` engine. Claims of an earlier process are
     /// then released at once.
     pub single_node: bool,
-    /// How long another node's heartbeat must be unchanged, as observed here, before its claims are taken
-    /// over.
+    /// This node takes over another node's claims after it has seen that node's heartbeat stay unchanged for
+    /// this long.
     pub takeover_timeout: Duration,
     /// Interval at which this node writes its heartbeat and checks the heartbeats of the other nodes.
     pub heartbeat_interval: Duration,

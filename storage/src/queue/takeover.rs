@@ -1,5 +1,5 @@
-//! Writes this node's heartbeat, and releases the claims of nodes whose heartbeat has stopped, so that other
-//! nodes process the entries.
+//! Writes this node's heartbeat. If another node's heartbeat stops, releases that node's claims, so that the
+//! remaining nodes process its entries.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -130,8 +130,8 @@ impl Queue {
         Ok(freed)
     }
 
-    /// Releases a limited number of the incarnation's claims in `left`, or deletes its heartbeat if there are
-    /// none. Does nothing if the heartbeat has changed.
+    /// Releases one batch of the incarnation's claims in the key range `left`. If no claims remain, deletes
+    /// the incarnation's heartbeat. Does nothing if the heartbeat has changed.
     async fn free_batch(
         &self,
         tx: &mut Transaction,

@@ -1,5 +1,5 @@
-//! Compares the queue with a naive model, and tests what a model of one node cannot show: takeover, wake-ups,
-//! long payloads.
+//! Compares the queue with a naive model of one node. Also tests what the model does not cover: takeover,
+//! wake-ups and long payloads.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -400,8 +400,8 @@ async fn worker_keeps_watches_that_did_not_fire() {
     assert_eq!(engine.watches_set() - before, 8 + ENTRIES - 1);
 }
 
-/// If a node repeated a heartbeat value, other nodes would take over its new claims while it is delivering
-/// those entries.
+/// If a node repeated a heartbeat value, other nodes would take over entries that it has claimed since and is
+/// still delivering.
 #[tokio::test]
 async fn returned_node_never_repeats_heartbeat() {
     let house = Fixture::new().await;

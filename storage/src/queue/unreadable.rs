@@ -1,6 +1,6 @@
 //! Entries whose header this node cannot decode, because it is damaged or was written by a newer release.
-//! Such entries are skipped and left unchanged, so that an operator, or a node that can read them, can handle
-//! them.
+//! Such entries are skipped and left unchanged. An operator can then handle them, and so can a node that is
+//! able to decode them.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::types::QueueId;
 pub(super) struct UnreadableEntries(Mutex<BTreeSet<QueueId>>);
 
 impl UnreadableEntries {
-    /// Adds an entry. Logs it only the first time, so transactions may repeat the call.
+    /// Adds an entry. The entry is logged only the first time, so a retried transaction may repeat the call.
     pub(super) fn add(&self, id: QueueId, error: &Error) {
         let mut entries = self.0.lock();
         if entries.len() >= QUEUE_UNREADABLE {

@@ -40,8 +40,9 @@ pub struct GroupConfig {
 pub struct ElectionTiming {
     /// Interval of the leader's heartbeats.
     pub heartbeat: Duration,
-    /// A follower starts an election after it has received no heartbeat for `election_max` plus a random time
-    /// between `election_min` and `election_max`. `election_min` must exceed the longest stall of a disk.
+    /// Lower bound of the random part of the election timeout; `election_max` is the upper bound. A follower
+    /// starts an election after it has received no heartbeat for `election_max` plus the random part.
+    /// `election_min` must exceed the longest stall of a disk.
     pub election_min: Duration,
     /// See [`ElectionTiming::election_min`].
     pub election_max: Duration,

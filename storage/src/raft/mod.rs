@@ -5,12 +5,12 @@
 //!
 //! - [`Group::open`] opens a [`Group`] from a folder, with the [`Transport`] that reaches the other nodes. A
 //!   process may open several groups, each in its own folder.
-//! - Add each opened group to the node's [`GroupRegistry`], the [`RequestHandler`] to which the transport's
-//!   server passes requests.
+//! - Add each opened group to the node's [`GroupRegistry`]. The registry is the [`RequestHandler`] that
+//!   receives requests from the transport's server.
 //! - [`Group::bootstrap`] creates the group, once, from nodes that have opened it with empty folders. Later
-//!   members open it with an empty folder under an id that was never used and join by [`Group::add_learner`]
-//!   or [`Group::add_voter`]. These calls, [`Group::remove`], [`Group::transfer`] and [`Group::status`] work
-//!   on any member.
+//!   members open it with an empty folder, under an id that was never used. They then join through
+//!   [`Group::add_learner`] or [`Group::add_voter`]. Both calls work on any member, and so do
+//!   [`Group::remove`], [`Group::transfer`] and [`Group::status`].
 //! - A [`Group`] is the [`crate::kv::Engine`] of a member. Nodes without a replica use [`RemoteEngine`].
 //!   [`crate::kv::LocalReplica`] reads a member's own state without other nodes.
 //! - [`Group::close`] transfers the leadership and shuts down gracefully. A group that stopped (disk full,

@@ -71,8 +71,8 @@ pub enum Role {
 }
 
 impl Group {
-    /// Returns whether the group stopped because the disk was full and can be reopened now, since there is
-    /// enough free space. A stopped group does not resume by itself.
+    /// Returns true if the group stopped because the disk was full, and there is now enough free space to
+    /// reopen it. A stopped group does not resume by itself.
     pub fn can_reopen(&self) -> bool {
         let is_full = |error: Option<Error>| matches!(error, Some(Error::DiskFull(_)));
         let has_stopped = self.raft.metrics().borrow_watched().running_state.is_err();

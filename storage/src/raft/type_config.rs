@@ -126,7 +126,7 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
     openraft::LogId { leader_id: CommittedLeaderIdOf::<Types>::new(term), index }
 }
 
-/// Returns the entry's index in the write-ahead log, which counts from 1, whereas openraft counts from 0.
+/// Returns the entry's index in the write-ahead log. That log counts from 1, whereas openraft counts from 0.
 pub(super) fn wal_index(id: &LogId) -> u64 {
     id.index + 1
 }

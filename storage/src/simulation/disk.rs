@@ -138,7 +138,7 @@ impl Handle {
         })
     }
 
-    /// Takes the space that a write needs; fails on a full disk before anything is written.
+    /// Reserves the space that a write needs. On a full disk, fails before anything is written.
     fn take_room(&self, end: u64) -> io::Result<()> {
         let more = end.saturating_sub(self.length()?);
         self.disk.with(|state| {

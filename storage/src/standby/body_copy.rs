@@ -1,5 +1,5 @@
-//! Copies the objects with message bodies to the standby's own bucket as soon as the metadata refers to them,
-//! and deletes the copies of objects that the primary region has deleted.
+//! Copies the objects with message bodies to the standby's own bucket, as soon as the metadata refers to
+//! them. When the primary region deletes an object, its copy is deleted too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -59,8 +59,8 @@ pub struct BodyCopy {
 /// How complete the copy is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodyCopyStatus {
-    /// Time since the copy last contained all objects that the replica of the metadata referred to. `None`
-    /// until this process has finished its first full comparison.
+    /// Time since the copy was last complete. It is complete when it has every object that the local replica
+    /// of the metadata refers to. `None` until this process has finished its first full comparison.
     pub age: Option<Duration>,
     /// Objects that are not copied yet. During a comparison the number may be too low.
     pub waiting_objects: u64,
@@ -235,8 +235,7 @@ impl BodyCopy {
         }
     }
 
-    /// Copies all objects that the local replica of the metadata refers to and that are missing from the
-    /// copy.
+    /// Compares the copy with the local replica of the metadata, and copies all missing objects.
     async fn compare(&self) -> Result<()> {
         let replica = self.replica()?;
         for range in naming_ranges() {
@@ -283,8 +282,8 @@ impl BodyCopy {
     }
 
     /// Deletes the copy of an object that the metadata no longer refers to. The local replica alone cannot
-    /// decide this: after a restart, its state may predate the object. So an object that the replica lacks is
-    /// also looked up in the primary region.
+    /// decide this, because after a restart its state may be older than the object. So if the replica does
+    /// not refer to an object, the primary region's metadata is checked too.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
         let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         if !is_recorded

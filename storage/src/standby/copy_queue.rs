@@ -76,8 +76,8 @@ struct WaitingObject {
 }
 
 impl CopyQueue {
-    /// Adds an object that was just committed or is being uploaded. If the queue is full, records instead
-    /// that changes were missed.
+    /// Adds an object that was just committed or is being uploaded. If the queue is full, only records that
+    /// changes were missed.
     fn add(&self, wanted: Wanted) {
         let mut waiting = self.waiting.lock();
         if wanted.origin == Origin::Committed && waiting.early.remove(&wanted.name) {
@@ -207,8 +207,8 @@ impl CopyQueue {
         self.waiting.lock().comparing_since = None;
     }
 
-    /// Returns the number of waiting objects that the metadata refers to, and the age of the oldest message
-    /// in those objects.
+    /// Counts the waiting objects that the metadata refers to. Also returns the age of the oldest message in
+    /// those objects.
     pub(super) fn state(&self) -> (usize, Option<Duration>) {
         let waiting = self.waiting.lock();
         let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);

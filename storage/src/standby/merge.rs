@@ -34,15 +34,16 @@ pub struct AccountMerge<'a> {
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-/// Result of the merge for the messages that a mailbox received only in the former primary region.
+/// Result of merging one mailbox. Counts the messages that were added to it in the former primary region
+/// after the regions were separated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MergedMailbox {
     /// Name of the mailbox in the former primary region.
     pub name: MailboxName,
     /// Messages that were merged, or that would be merged if this were not a dry run.
     pub new: u64,
-    /// Messages that this installation already has, or once had. They were merged before, or were only moved
-    /// or copied in the former primary region, or arrived here too.
+    /// Messages that this installation already has, or once had. There are three cases: the message was
+    /// merged before; the former primary region only moved or copied it; or it arrived here too.
     pub known: u64,
     /// Messages that cannot be read, or were refused.
     pub failed: u64,
@@ -147,8 +148,8 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
-    /// Returns whether the message was only moved or copied in the former primary region, from a mailbox or a
-    /// queue that this installation knew.
+    /// Returns whether the former primary region only moved or copied the message. That is the case if the
+    /// message came from a mailbox or a queue that this installation knew.
     async fn was_elsewhere(&self, record: &MessageMetadata) -> Result<bool> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);
@@ -201,8 +202,8 @@ impl AccountMerge<'_> {
         Ok(false)
     }
 
-    /// Returns the mailbox with the same id, which may have another name now, or else the mailbox with the
-    /// same name. Creates the mailbox if necessary.
+    /// Returns the mailbox with the same id as `old`, even if it has another name now. If there is none,
+    /// returns the mailbox with the same name, and creates it if necessary.
     async fn ensure_mailbox(&self, old: &Mailbox, account: AccountId) -> Result<MailboxId> {
         let present = self.mail.mailboxes(account).await?;
         let same_id = present.iter().find(|mailbox| mailbox.id == old.id);
@@ -263,7 +264,7 @@ impl MergedMailbox {
     }
 }
 
-/// Returns as many messages as are added in one commit; an empty list at the end.
+/// Returns the messages for the next commit; an empty list at the end.
 async fn next_batch(
     records: &mut (impl Stream<Item = Result<MessageMetadata>> + Unpin),
 ) -> Result<Vec<MessageMetadata>> {

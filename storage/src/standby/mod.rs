@@ -1,5 +1,5 @@
-//! The copy of all message bodies that a standby keeps in a bucket or folder of its own region, so that it
-//! can take over without the primary region's bucket (`docs/decisions/0021`).
+//! A standby keeps a copy of all message bodies in a bucket or folder in its own region. With this copy, the
+//! standby can take over without the primary region's bucket (`docs/decisions/0021`).
 //!
 //! Reading order: `copy_queue` (objects to copy, from the node's replica of the metadata), `body_copy`
 //! (copies and deletes them), `missing` (messages that would lack their bodies if the standby were promoted

@@ -1,10 +1,10 @@
-//! Makes a standby's copy the body store, after the standby's region has become the primary region.
+//! Switches the body store to the standby's copy, after the standby's region has become the primary region.
 
 use crate::bodies::objects::BucketOwnerId;
 use crate::kv::Database;
 use crate::{Result, bodies};
 
-/// Returns the owner that the bucket of a standby is marked with. This owner differs from the owner of the
+/// Returns the id in the ownership marker of a standby's bucket. This id differs from the owner id of the
 /// primary region's bucket, so that no node of either region uses the other region's bucket by mistake.
 pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("sterna 1 owner of a standby's bucket");

@@ -1,5 +1,5 @@
-//! Steps in the life of each message, kept for some weeks so that administrators can look them up. The caller
-//! defines the content of a step.
+//! The processing steps of each message, kept for some weeks so that administrators can look them up. The
+//! caller defines the content of a step.
 //!
 //! Reading order: [`Step`] and [`TracedSteps`] (what is stored), the keys, [`TraceStore`] (adds and reads),
 //! searching, and the deletion of old steps. The audit log has the same form, in keys of its own.

@@ -16,7 +16,7 @@ pub struct Search {
     pub since: Option<Timestamp>,
     /// Latest time of the queue id.
     pub until: Option<Timestamp>,
-    /// Restricts the search to messages before this one, which is where the previous page ended.
+    /// Queue id at which the previous page ended. Only older messages are returned.
     pub before: Option<QueueId>,
 }
 

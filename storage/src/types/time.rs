@@ -51,8 +51,8 @@ impl Timestamp {
         Self(self.0.saturating_sub(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
     }
 
-    /// Converts the time to another clock. `from` and `to` are the same instant, on this timestamp's clock
-    /// and on the other clock respectively.
+    /// Converts the time to another clock. `from` is an instant on this timestamp's clock, and `to` is the
+    /// same instant on the other clock.
     pub const fn convert_clock(self, from: Self, to: Self) -> Self {
         Self(self.0.saturating_add(to.0.saturating_sub(from.0)))
     }

@@ -91,8 +91,8 @@ impl Log {
         Ok(Self { folder, files, queue, segments, thread: Mutex::new(Some(thread)) })
     }
 
-    /// Appends entries after the last one. `done` is called on the writer thread with the position of each
-    /// payload once the entries are durable, and must not block. Results arrive in the order of the appends.
+    /// Appends entries after the last one. Once they are durable, the writer thread calls `done` with the
+    /// position of each payload. `done` must not block. Results arrive in the order of the appends.
     /// `Overloaded` if the queue is full. `done` gets `Unavailable` or `DiskFull` if the write failed, and
     /// `Unavailable` if an earlier append failed. In these cases the log is unchanged.
     pub fn append(
@@ -134,8 +134,8 @@ impl Log {
         self.segments.read().last_term
     }
 
-    /// Reads entries from the start of the range until their payloads total `octets`, but at least one entry.
-    /// `NotFound` for entries that were purged or are not written yet.
+    /// Reads entries from the start of the range until their payloads total `octets`. Always reads at least
+    /// one entry. `NotFound` for entries that were purged or are not written yet.
     pub fn read(&self, range: RangeInclusive<u64>, octets: usize) -> Result<Vec<Entry>> {
         let mut entries = Vec::new();
         let mut total = 0;
@@ -192,10 +192,9 @@ impl Log {
         self.segments.read().list.iter().map(info).collect()
     }
 
-    /// Purges entries up to `index`, in whole files. Deletes the purged files that are in `removable`, which
-    /// lists files by their first index. Keeps the other purged files for their separated values until a
-    /// later call. `removable` must not contain a file that was still being appended to when the caller
-    /// examined the log.
+    /// Purges entries up to `index`, in whole files. A purged file is deleted if its first index is in
+    /// `removable`. The other purged files are kept for their separated values until a later call.
+    /// `removable` must not contain a file that was still being appended to when the caller examined the log.
     pub fn purge(&self, index: u64, removable: &BTreeSet<u64>) -> Result<()> {
         let removed = {
             let mut segments = self.segments.write();

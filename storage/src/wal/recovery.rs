@@ -57,7 +57,7 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
 }
 
 /// Recovers one segment. Rewrites unsynced records of the last segment, because after a failed sync the
-/// kernel treats them as clean and would not write them. [`reopen_last`] then syncs them.
+/// kernel treats their pages as clean and never writes them back. [`reopen_last`] then syncs the records.
 fn recover(file: &Arc<dyn File>, first_index: u64, is_last: bool) -> Result<Recovered> {
     let mut octets = vec![0; file.length()? as usize];
     file.read_at(&mut octets, 0)?;

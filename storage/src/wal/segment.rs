@@ -104,7 +104,7 @@ fn recover_without_header(
     Ok(recovered)
 }
 
-/// Returns whether a record after the offset `damaged` states that this offset had been synced.
+/// Returns whether a later record states that the data at offset `damaged` had been synced.
 /// `next` is the index of the first entry that is missing.
 fn was_synced(octets: &[u8], damaged: usize, next: u64) -> bool {
     let used = octets.iter().rposition(|octet| *octet != 0).map_or(0, |at| at + HEADER_OCTETS);

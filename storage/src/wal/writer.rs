@@ -42,7 +42,7 @@ pub(super) struct ActiveSegment {
     pub(super) end: u64,
     pub(super) synced: u64,
     pub(super) allocated: u64,
-    /// Whether the last sync is not yet recorded in the log, by a later record or a sync marker.
+    /// True until a later record or a sync marker has recorded the last sync in the log.
     pub(super) needs_sync_marker: bool,
 }
 
@@ -137,7 +137,7 @@ impl Writer {
         }
     }
 
-    /// Writes either all entries, into a single file, or no entry.
+    /// Writes all entries into a single file. On failure, writes none of them.
     fn append(&mut self, entries: &[Entry]) -> Result<Vec<Position>> {
         let (last_index, last_term) = {
             let segments = self.segments.read();
@@ -185,9 +185,9 @@ impl Writer {
             current.end + octets <= current.allocated || current.first_index == next_index
         });
         if !fits {
-            // Sync this file before the next one is created. Append nothing more to this file even if
-            // creating the next one fails, because the next file may reappear after a power loss, and its
-            // first index must then still follow the last entry of this file.
+            // Sync this file before the next one is created. Append nothing more to this file, even if
+            // creating the next one fails. The next file may still reappear after a power loss, and its first
+            // index must then follow the last entry of this file.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);

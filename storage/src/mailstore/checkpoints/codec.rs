@@ -1,5 +1,5 @@
-//! Encodes checkpoints: stored snapshots, in blocks of UIDs. A checkpoint may be out of date; message records
-//! and counters are authoritative.
+//! Encodes checkpoints. A checkpoint is a stored snapshot, split into blocks by UID. It may be out of date;
+//! message records and counters are authoritative.
 //!
 //! ```text
 //! version u8 (1)   form u8 (0: columns follow; 1: they would be too long, read the message records instead)

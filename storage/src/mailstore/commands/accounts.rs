@@ -1,4 +1,4 @@
-//! Creates and deletes the mail of an account.
+//! Creates the mailboxes of a new account, and deletes all mail of an account.
 
 use bytes::Bytes;
 

@@ -122,8 +122,8 @@ impl MailStore {
     }
 
     /// Prepares a restore, and returns the name of the mailbox. If the mailbox itself was deleted, first
-    /// empties it, so that all its messages are listed. `NotFound` if the mailbox never existed or was
-    /// purged.
+    /// expunges its remaining messages, so that they are all listed as restorable. `NotFound` if the mailbox
+    /// never existed or was purged.
     pub async fn begin_restore(&self, mailbox: MailboxKey) -> Result<MailboxName> {
         let record = self.retained_mailbox(mailbox).await?;
         let task = DeferredTask::Drain { mailbox };

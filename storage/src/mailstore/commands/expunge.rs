@@ -44,8 +44,9 @@ impl MailStore {
         Ok(self.expunge_all(mailbox, pick, Doomed::SavedBefore(time)).await?.len() as usize)
     }
 
-    /// Removes the messages with `\Deleted`, or only those in `uids` if given (UID EXPUNGE, RFC 9051 §6.4.9),
-    /// and returns their UIDs. Large sets take several commits. `NotFound` if the mailbox does not exist.
+    /// Removes the messages with `\Deleted` and returns their UIDs. If `uids` is given, considers only the
+    /// messages in that set (UID EXPUNGE, RFC 9051 §6.4.9). Large sets take several commits. `NotFound` if
+    /// the mailbox does not exist.
     pub async fn expunge(
         &self,
         account: AccountId,

@@ -155,8 +155,8 @@ where
     .try_flatten()
 }
 
-/// Reads a page of values of a subspace in a range of UIDs. Ignores records at or above UIDNEXT, which are
-/// not published yet.
+/// Reads one page of values from a subspace, for a range of UIDs. Ignores records at or above UIDNEXT,
+/// because they are not published yet.
 pub(in crate::mailstore) async fn read_step(
     tx: &mut Transaction,
     space: u8,

@@ -45,8 +45,8 @@ fn exists() -> Error {
     Error::Exists("mailbox".into())
 }
 
-/// Rejects names in the namespace that lists the mailboxes of other accounts. The account's own mailbox
-/// would be hidden there.
+/// Rejects names in the namespace that lists the mailboxes of other accounts. A mailbox that the account
+/// created under such a name would be hidden.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
         true => Err(Error::Invalid("the name is reserved for mailboxes of other accounts".into())),
@@ -312,8 +312,8 @@ pub(in crate::mailstore) fn insert_mailbox(
 /// and the new mailbox.
 ///
 /// The renamed mailbox keeps its id and contents, and gets a new UIDVALIDITY. The empty mailbox has a new id,
-/// but continues UIDNEXT and MODSEQ, so that it can keep the old UIDVALIDITY. If few UIDs are left, the empty
-/// mailbox gets the new UIDVALIDITY instead, and its UIDs begin at 1.
+/// but continues from the old UIDNEXT and MODSEQ, so that it can keep the old UIDVALIDITY. If the UID range
+/// is nearly used up, the empty mailbox gets the new UIDVALIDITY instead, and its UIDs begin at 1.
 pub(in crate::mailstore) async fn replace_mailbox(
     tx: &mut Transaction,
     account: AccountId,

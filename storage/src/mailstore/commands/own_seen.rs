@@ -37,7 +37,7 @@ impl MailStore {
         Ok(Some(UserView::with_own_seen(view, user).refresh().await?.unseen()))
     }
 
-    /// Initializes the user's own `\Seen` flags from the common ones, unless the user already has its own.
+    /// Initializes the user's own `\Seen` flags from the common flags. Does nothing if they exist already.
     /// Returns `false` if `must_be_newest` is set and the mailbox has changed since the snapshot `common`.
     async fn begin_own_seen(
         &self,
@@ -50,7 +50,7 @@ impl MailStore {
             if tx.get(&key).await?.is_some() {
                 return Ok(true);
             }
-            // Read with a conflict, so that nothing is written into a deleted mailbox.
+            // This read adds a conflict range, so that nothing is written into a deleted mailbox.
             let counters =
                 tx.get(&keys::counters(mailbox)).await?.ok_or(Error::NotFound("mailbox".into()))?;
             let newest = CountersRecord::decode(&counters)?.counters.highest_modseq;

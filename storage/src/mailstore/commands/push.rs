@@ -124,8 +124,8 @@ impl MailStore {
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
     }
 
-    /// Returns a future that completes when the account's subscriptions, its number of messages, the names of
-    /// its mailboxes or anything in INBOX change. It may complete spuriously. It uses four watches.
+    /// Returns a future that completes on a change to any of these: the account's subscriptions, its message
+    /// count, its mailbox names, or its INBOX. The future may complete spuriously. It uses four watches.
     pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
         let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
         let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());

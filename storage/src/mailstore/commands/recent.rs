@@ -26,7 +26,7 @@ impl MailStore {
         }
         let mailbox = MailboxKey { account, mailbox };
         let claim = async |tx: &mut Transaction| {
-            // Read with a conflict, so that no mark is written into a deleted mailbox.
+            // This read adds a conflict range, so that no mark is written into a deleted mailbox.
             let record = tx.get(&keys::mailbox(mailbox)).await?;
             let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
             if record.is_none_or(|record| record.deleted.is_some()) {

@@ -17,7 +17,7 @@ use crate::{Error, Result};
 
 impl MailStore {
     /// Stores an unlisted message, which [`Self::record`] and [`Self::read`] can still find. The message is
-    /// kept for [`UPLOAD_RETENTION`] and up to two days longer. It does not count towards the quota; the call
+    /// kept for [`UPLOAD_RETENTION`], plus up to two days. It does not count towards the quota; the call
     /// fails with `OverQuota` only if the account exceeds [`UPLOAD_OCTETS_PER_DAY`].
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };

@@ -27,8 +27,8 @@ pub struct SharedMailbox {
 }
 
 impl MailStore {
-    /// Returns the other accounts that have an access control list naming the user or everyone in the user's
-    /// domain.
+    /// Returns the other accounts that grant rights to the user. An access control list may grant them to the
+    /// user directly, or to everyone in the user's domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, user).await?;

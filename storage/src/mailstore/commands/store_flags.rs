@@ -109,8 +109,8 @@ impl StoredFlagChange {
 }
 
 impl MailStore {
-    /// Changes the flags of the messages in `uids` that exist and, if `unchanged_since` is given, have no
-    /// later MODSEQ. Large sets take several commits; each message is changed within a single commit.
+    /// Changes the flags of the messages in `uids` that exist. If `unchanged_since` is given, skips messages
+    /// with a later MODSEQ. Large sets take several commits; each message is changed within a single commit.
     /// `NotFound` if the mailbox does not exist; `TooLarge` if the mailbox or a message would have too many
     /// keywords.
     #[expect(clippy::too_many_arguments, reason = "account, mailbox, messages, change and condition")]

@@ -120,8 +120,8 @@ impl MailStore {
         loop {
             let from = left.clone();
             let drain = async |tx: &mut Transaction| {
-                // Read with a conflict, so that a second worker cannot overwrite the record of a message that
-                // was restored meanwhile.
+                // This read adds a conflict range, so that a second worker cannot overwrite the record of a
+                // message that was restored meanwhile.
                 let options = RangeOptions { snapshot: false, ..step(DEFERRED_STEP_MESSAGES) };
                 let messages = tx.range(from.clone(), options).collect().await?;
                 for (key, value) in &messages {

@@ -1,6 +1,6 @@
-//! Runs deferred tasks: purges, trims change logs and the outbox, rewrites checkpoints, renumbers mailboxes, and
-//! rolls back abandoned bulk inserts. Each transaction is limited in size. A task's key is removed last, so that
-//! another worker can continue after a crash.
+//! Runs deferred tasks. They purge expired data, trim change logs and the outbox, rewrite checkpoints,
+//! renumber mailboxes, and roll back abandoned bulk inserts. Each transaction is limited in size. A task's
+//! key is removed last, so that another worker can continue after a crash.
 
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
@@ -126,7 +126,8 @@ impl MailStore {
     }
 
     // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
-    // entries, so that a concurrent reader may get more changes than necessary, but never misses one.
+    // entries, so that a concurrent reader never misses a change. The reader may get more changes than it
+    // needs.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
         let shorten = async |tx: &mut Transaction| {

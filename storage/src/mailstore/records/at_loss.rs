@@ -6,7 +6,7 @@
 //! | `l u loss` | empty: all mailboxes are recorded |
 //! | `l u loss account mailbox` | UIDNEXT |
 //!
-//! The records stay when a mailbox is deleted, so that a merge does not bring its old messages back.
+//! The records stay when a mailbox is deleted, so that a merge does not restore that mailbox's old messages.
 
 use bytes::Bytes;
 

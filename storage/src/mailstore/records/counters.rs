@@ -14,7 +14,7 @@ pub struct Counters {
     pub uid_validity: u32,
     /// UIDNEXT, greater than every UID that the mailbox ever had. Readers ignore records at or above it.
     pub uid_next: u32,
-    /// HIGHESTMODSEQ, at least the MODSEQ of every change. Readers ignore changes above it.
+    /// HIGHESTMODSEQ. No published change has a higher MODSEQ. Readers ignore changes above it.
     pub highest_modseq: ModSeq,
     /// Number of messages.
     pub messages: u32,

@@ -52,8 +52,7 @@ impl DeferredTask {
         }
     }
 
-    /// Returns the keys of the purge tasks that are due, which cover the messages expunged up to and
-    /// including `day`.
+    /// Returns the keys of the purge tasks for messages that were expunged on or before `day`.
     pub(in crate::mailstore) fn due_purges(day: u32) -> KeyRange {
         let purge = KeyWriter::new(subspace::WORK).u8(PURGE);
         let after = KeyWriter::new(subspace::WORK).u8(PURGE).u32(day.saturating_add(1)).finish();

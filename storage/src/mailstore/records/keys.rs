@@ -9,7 +9,7 @@ use crate::kv::{KeyRange, KeyReader, KeyWriter};
 use crate::mailstore::MailboxName;
 use crate::types::{AccountId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, Uid};
 
-/// Takes the place of a mailbox id in the key of the access control list of the whole account.
+/// Placeholder mailbox id, used in the key of the account-wide access control list.
 pub(in crate::mailstore) const WHOLE_ACCOUNT: MailboxId = MailboxId(0);
 
 /// Number of shards of a domain's usage counter. The counter is sharded because many accounts update it at
@@ -50,8 +50,8 @@ pub(in crate::mailstore) fn hold(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(4).finish()
 }
 
-/// Holds a day, and the octets that the account has uploaded on that day, as little-endian numbers of 4 and 8
-/// octets.
+/// Holds a day (`u32`) and the number of octets that the account has uploaded on that day (`u64`). Both
+/// numbers are little-endian.
 pub(in crate::mailstore) fn uploaded(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(5).finish()
 }
@@ -238,7 +238,7 @@ pub(in crate::mailstore) fn modseq_of(key: &[u8]) -> Result<ModSeq> {
     key.u64().map(ModSeq)
 }
 
-/// Holds the access control list of a mailbox, or of the account for [`WHOLE_ACCOUNT`].
+/// Holds the access control list of a mailbox. With [`WHOLE_ACCOUNT`], holds the account-wide list.
 pub(in crate::mailstore) fn acl(mailbox: MailboxKey) -> Bytes {
     of_account(subspace::ACL, mailbox.account).u8(0).u64(mailbox.mailbox.0).finish()
 }

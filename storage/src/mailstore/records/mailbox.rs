@@ -1,4 +1,4 @@
-//! Stored records of accounts and mailboxes, in postcard.
+//! Stored records of accounts and mailboxes, encoded with `postcard`.
 
 use serde::{Deserialize, Serialize};
 

@@ -30,7 +30,7 @@ impl MailStore {
     }
 
     /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
-    /// expunged messages, so that it must be rewritten.
+    /// expunged messages. Such a part must be rewritten.
     pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
         // Compare whole days, as the list of due mailboxes does. A mailbox becomes due at midnight, so with
         // exact times its part could still be a few hours too young to be rewritten.

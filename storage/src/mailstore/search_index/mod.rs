@@ -1,5 +1,5 @@
-//! The search index: which messages of a mailbox contain a text. It consists of immutable parts, each of
-//! which covers a range of UIDs and is stored as a body. A part contains the words of its messages, the list
+//! The search index finds the messages of a mailbox that contain a text. It consists of immutable parts. Each
+//! part covers a range of UIDs and is stored as a body. A part contains the words of its messages, the list
 //! of messages for each word, and the text itself, which is used to verify phrases. Messages that no part
 //! covers are searched directly by the caller, so a missing part makes a search slower, never incomplete.
 //!

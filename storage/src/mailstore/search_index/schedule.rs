@@ -42,7 +42,7 @@ pub enum IndexReason {
     Documents,
 }
 
-/// Lists the mailbox as due if the commit has raised its UIDNEXT to or past another multiple of
+/// Lists the mailbox as due if, with this commit, its UIDNEXT reaches or passes the next multiple of
 /// [`INDEX_DUE_MESSAGES`].
 pub(in crate::mailstore) fn schedule_after_commit(
     tx: &mut Transaction,
@@ -54,7 +54,7 @@ pub(in crate::mailstore) fn schedule_after_commit(
     }
 }
 
-/// Lists the mailbox as one with new documents, which are indexed later.
+/// Adds the mailbox to the list of mailboxes with new documents. The documents are indexed later.
 pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: MailboxKey) {
     tx.set(records::documents(true, mailbox), Bytes::new());
 }
@@ -161,7 +161,7 @@ impl MailStore {
         self.schedule_range(counters).await
     }
 
-    /// Lists as due all mailboxes that have their counters key in the range.
+    /// Schedules indexing for every mailbox with a counters record in `range`.
     async fn schedule_range(&self, mut range: KeyRange) -> Result<()> {
         loop {
             let from = range.clone();

@@ -114,7 +114,7 @@ impl MailStore {
         Ok((table, matches))
     }
 
-    /// Adds to `found` the messages that contain the needle in their text.
+    /// Searches the text of messages for the needle, and adds the matching messages to `found`.
     async fn verify(
         &self,
         part: &IndexPart,

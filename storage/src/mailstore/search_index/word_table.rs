@@ -1,4 +1,4 @@
-//! The word table of a part, which follows the texts of its messages:
+//! The word table of an index part. It is stored after the texts of the part's messages:
 //!
 //! | content | form |
 //! | --- | --- |

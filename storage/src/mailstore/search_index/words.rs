@@ -1,6 +1,5 @@
 //! Divides a text into words. A needle is divided in the same way, and its words are looked up among the
-//! words of the text. The choice of which characters count as letters affects only the size of the index,
-//! never the matches.
+//! words of the text. The definition of a letter affects only the size of the index, never the matches.
 
 use std::ops::Range;
 

@@ -1,5 +1,5 @@
 //! Access control lists (RFC 4314 §2). The list of a mailbox also applies to its inferiors that have no list
-//! of their own. The list of the whole account applies if neither the mailbox nor a superior has one.
+//! of their own. The list of the whole account applies if neither the mailbox nor a superior has a list.
 
 use serde::{Deserialize, Serialize};
 

@@ -15,7 +15,7 @@ use crate::types::{AccountId, DomainId, MailboxId, MailboxKey};
 
 /// The list that applies to a mailbox.
 pub(in crate::mailstore) struct EffectiveAcl {
-    /// The mailbox that has the list; [`keys::WHOLE_ACCOUNT`] if neither the mailbox nor a superior has one.
+    /// The mailbox that the list belongs to. [`keys::WHOLE_ACCOUNT`] if the account-wide list applies.
     pub(in crate::mailstore) source: MailboxId,
     pub(in crate::mailstore) acl: Acl,
 }

@@ -1,5 +1,6 @@
-//! Preserves effective rights when mailboxes are renamed or deleted: a mailbox that would inherit from a
-//! different mailbox than before gets a list of its own. Moving a mailbox must not expose it to other users.
+//! Preserves effective rights when mailboxes are renamed or deleted. If a mailbox would afterwards inherit
+//! from a different superior, it gets its own access control list. Moving a mailbox must not expose it to
+//! other users.
 
 use std::collections::HashSet;
 

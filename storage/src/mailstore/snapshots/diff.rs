@@ -172,8 +172,8 @@ impl Snapshot {
         changes
     }
 
-    /// Returns `newer` together with the messages of `self` that were expunged since, for commands during
-    /// which EXPUNGE must not be sent.
+    /// Returns `newer`, plus the messages of `self` that have been expunged in the meantime. Used for
+    /// commands during which EXPUNGE must not be sent.
     pub fn without_expunges(&self, newer: &Arc<Self>) -> Arc<Self> {
         let mut table = Arc::clone(&newer.table);
         let kept = self.kept_flags(newer, &mut table);
@@ -200,7 +200,7 @@ impl Snapshot {
         Arc::new(merged.with_chunks(chunks))
     }
 
-    // Returns the flag set, as an id in `table`, of each message of `self` that is not in `newer`.
+    // For each message that is in `self` but not in `newer`, returns the id of its flag set in `table`.
     fn kept_flags(&self, newer: &Self, table: &mut Arc<FlagSetTable>) -> Vec<FlagSetId> {
         let kept = MergeWalk::new(self, newer).filter_map(|met| match met {
             MergeItem::OnlyOlder(known) => Some(self.table.stored(known.flags())),

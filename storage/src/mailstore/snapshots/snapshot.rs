@@ -54,8 +54,7 @@ pub struct Snapshot {
     pub uid_validity: u32,
     /// UIDNEXT, which is greater than every UID in the snapshot.
     pub uid_next: u32,
-    /// HIGHESTMODSEQ, which is at least the MODSEQ of every message and of every expunge that the snapshot
-    /// includes.
+    /// HIGHESTMODSEQ. No message or expunge that the snapshot includes has a higher MODSEQ.
     pub highest_modseq: ModSeq,
     pub(in crate::mailstore) table: Arc<FlagSetTable>,
     pub(in crate::mailstore) keywords: Arc<KeywordTable>,
@@ -167,7 +166,7 @@ impl Snapshot {
         self.table.len()
     }
 
-    /// Returns the flags of a set of this snapshot.
+    /// Returns the flag set with this id. The id must come from this snapshot.
     pub fn flags(&self, id: FlagSetId) -> &Arc<Flags> {
         self.table.set(id)
     }
@@ -272,8 +271,8 @@ impl Snapshot {
     }
 
     /// Returns the MODSEQ to use when a client asks for the changes after `since`. The result is `since`
-    /// itself, or 0 if data was lost after `since`, because the client may have seen changes that no longer
-    /// exist (`docs/decisions/0015`).
+    /// itself, or 0 if data was lost after `since`. After such a loss the client may have seen changes that
+    /// no longer exist (`docs/decisions/0015`).
     pub fn certain(&self, since: ModSeq) -> ModSeq {
         reliable_since(since, self.highest_modseq)
     }

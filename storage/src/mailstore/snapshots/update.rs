@@ -73,7 +73,7 @@ fn merge_edits(edits: impl Iterator<Item = RangeEdit>) -> Vec<RangeEdit> {
 }
 
 /// Returns whether a table with this many flag sets should be rebuilt. Clients can create flag sets without
-/// limit, so most of them may be unused.
+/// limit, so most sets in the table may be unused.
 pub(in crate::mailstore) fn has_spare_flag_sets(sets: usize, snapshot: &Snapshot) -> bool {
     sets > SPARE_FLAG_SETS + 2 * snapshot.len() as usize
 }

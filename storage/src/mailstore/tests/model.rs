@@ -322,9 +322,9 @@ pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usiz
     first.map(|first| (to, *first))
 }
 
-/// Applies a COPY by bulk insert, which reads its messages in batches. For each message the COPY may or may
-/// not have seen the changes of a concurrent command: `early` is the state before that command, `late` the
-/// state after it.
+/// Applies a COPY that used a bulk insert. Such a COPY reads its messages in batches, so each copy may or may
+/// not include the changes of a concurrent command. `early` is the state before that command, and `late` is
+/// the state after it.
 pub(super) fn copied_between(
     mailboxes: &mut Mailboxes,
     done: &Done,

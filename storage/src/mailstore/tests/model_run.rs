@@ -165,8 +165,8 @@ impl Run {
         }
     }
 
-    /// Checks that the mailboxes and the results match the model after the commands are applied to it in
-    /// either of the possible orders.
+    /// Applies the commands to the model in each possible order. Checks that the real mailboxes and results
+    /// match the model for at least one order.
     async fn settle(&mut self, done: &[Done]) {
         let found = self.look().await;
         let (forth, back): (Vec<_>, Vec<_>) = (done.iter().collect(), done.iter().rev().collect());
@@ -252,8 +252,8 @@ impl Run {
         assert_eq!(client, self.naive[mailbox].messages, "since {known:?}");
     }
 
-    /// Checks that the counters match the records, and that only existing messages hold bodies once all
-    /// deleted messages are purged.
+    /// Checks that the counters match the records. Also purges all deleted messages, and checks that only
+    /// existing messages still hold bodies.
     async fn end(self) {
         self.house.check().await;
         // Messages that the first round deletes are purged on a later day.

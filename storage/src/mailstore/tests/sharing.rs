@@ -13,7 +13,7 @@ fn rights(letters: &str) -> Rights {
 }
 
 impl Fixture {
-    /// Adds a second account in the domain, and a third one in another domain.
+    /// Adds a second account in the same domain, and a third account in another domain.
     async fn with_others() -> Self {
         let house = Self::new().await;
         house.store.add_accounts(&[(BOB, DOMAIN), (EVE, DomainId(4))]).await.expect("creates");

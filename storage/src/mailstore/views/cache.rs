@@ -37,8 +37,8 @@ impl ViewCache {
     /// Returns the mailbox's view, current as of this call.
     pub(in crate::mailstore) async fn open(&self, mailbox: MailboxKey) -> Result<Arc<View>> {
         match self.open_known(mailbox).await {
-            // The mailbox may still exist, and only the view may be invalid because another node renamed
-            // INBOX. So retry with a new view.
+            // If another node renamed INBOX, the view is invalid although the mailbox still exists. So
+            // retry with a new view.
             Err(Error::NotFound(_)) => self.open_known(mailbox).await,
             outcome => outcome,
         }
@@ -73,8 +73,8 @@ impl ViewCache {
         Ok(view)
     }
 
-    // Summing up the memory of all views is slow, so it happens only for every 64th view, at the limit on
-    // views, and periodically in the background.
+    // Summing up the memory of all views is slow. It happens only in three cases: for every 64th view, when
+    // the number of views is at its limit, and periodically in the background.
     fn ensure_capacity(&self, views: &mut HashMap<MailboxKey, Arc<View>>) -> Result<()> {
         if views.len() >= self.most_views {
             self.evict_idle(views, self.most_views - self.most_views.div_ceil(8));
@@ -92,8 +92,8 @@ impl ViewCache {
         self.evict_idle(&mut self.views.lock(), usize::MAX);
     }
 
-    // Evicts idle views, least recently used first, while there are more than `most` or they exceed the
-    // memory limit.
+    // Evicts idle views, least recently used first, until the cache holds at most `most` views and is within
+    // the memory limit.
     fn evict_idle(&self, views: &mut HashMap<MailboxKey, Arc<View>>, most: usize) {
         let mut octets: u64 = views.values().map(|view| view.octets()).sum();
         if views.len() <= most && octets <= self.most_octets {

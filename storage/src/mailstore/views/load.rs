@@ -157,7 +157,7 @@ impl SnapshotLoader {
 }
 
 /// Returns the changes after `known`, up to and including `until`. `None` if the log does not reach back
-/// that far, or has more than `most` entries or too many octets in that range.
+/// to `known`. Also `None` if the range is too large: more than `most` entries, or too many octets.
 pub(in crate::mailstore) async fn read_changes(
     tx: &mut Transaction,
     mailbox: MailboxKey,

@@ -22,7 +22,7 @@ impl View {
         told
     }
 
-    /// Returns whether the task that watches other nodes may end: true if no session has subscribed
+    /// Returns whether the task that watches other nodes may end. It may end if no session has subscribed
     /// meanwhile, or if another task has taken over.
     fn stop_watching(&self) -> bool {
         self.follows_others.store(false, Ordering::Release);

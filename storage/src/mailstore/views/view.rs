@@ -166,7 +166,7 @@ impl View {
     /// the whole mailbox.
     pub(in crate::mailstore) async fn catch_up(&self) -> Result<()> {
         let _turn = self.catching_up.lock().await;
-        // Clear the flag before reading, so that a commit that is missed during the read sets it again.
+        // Clear the flag before reading. If a commit is missed during the read, the flag is then set again.
         self.stale.store(false, Ordering::Release);
         match self.read_missing().await {
             Ok(()) => Ok(()),

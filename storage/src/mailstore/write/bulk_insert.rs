@@ -1,6 +1,7 @@
 //! Bulk inserts add messages that must become visible together but are too many for one transaction. The
-//! messages are written at UIDs above UIDNEXT, which readers ignore. One small commit then raises UIDNEXT
-//! above them. A mailbox has at most one bulk insert at a time; a background task rolls back abandoned ones.
+//! messages are written at UIDs above UIDNEXT, where readers ignore them. One small commit then raises
+//! UIDNEXT above those UIDs. A mailbox has at most one bulk insert at a time; a background task rolls back
+//! abandoned ones.
 
 use std::sync::Arc;
 
@@ -246,8 +247,8 @@ impl MailStore {
 
     /// Rolls back a bulk insert in three steps. First it disowns the bulk insert, so that the insert can no
     /// longer be filled or published. Then it deletes the messages, and finally it releases the UIDs. Does
-    /// nothing if the mailbox has a different reservation by now, because published messages may then have
-    /// the same UIDs.
+    /// nothing if the mailbox has a different reservation by now, because the old reservation's UIDs may then
+    /// belong to published messages.
     pub(in crate::mailstore) async fn roll_back_bulk_insert(
         &self,
         mailbox: MailboxKey,

@@ -29,8 +29,8 @@ impl MailStore {
         self.update_views_after(scope, self.inner.db.run_idempotent(commit)).await
     }
 
-    /// Like [`Self::commit_idempotent`], for closures that do not record their results and must not be
-    /// applied twice if a commit's outcome is unknown.
+    /// Like [`Self::commit_idempotent`], for closures that do not record their results. Applies the closure
+    /// only once, even if a commit's outcome is unknown.
     pub(in crate::mailstore) async fn commit_exactly_once<T, F>(
         &self,
         scope: &[MailboxKey],
@@ -71,15 +71,15 @@ impl MailStore {
         Ok(value)
     }
 
-    /// Runs a closure that must not be applied twice if a commit's outcome is unknown. Updates no views.
+    /// Runs a closure and applies it only once, even if a commit's outcome is unknown. Updates no views.
     pub(in crate::mailstore) async fn run_exactly_once<T, F>(&self, body: F) -> Result<T>
     where
         T: Send,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
     {
         // Holds the result of the last attempt. A retry may find that an earlier attempt was committed. Any
-        // attempts in between read the same state as the committed one (which is why they conflicted with its
-        // writes), so they had the same result. This is true only if the closure uses no clocks or random
+        // attempt in between read the same state as the committed attempt, and then conflicted with its
+        // writes. The same state gives the same result, provided that the closure uses no clocks or random
         // numbers.
         let last = Mutex::new(None);
         let once = async |tx: &mut Transaction| {

@@ -19,8 +19,8 @@ pub(in crate::mailstore) struct MessageBatch {
 
 impl MessageBatch {
     /// Reads up to `most_messages` messages, with summaries of about `most_octets` in total, and returns the
-    /// position after them. The records are read with a conflict, so that the commit succeeds only if the
-    /// messages, and so their bodies, still exist.
+    /// position after them. The reads add conflict ranges, so that the commit succeeds only if the messages
+    /// still exist. Their bodies then exist too.
     pub(in crate::mailstore) async fn read<'a>(
         tx: &mut Transaction,
         pick: MessageCursor<'a>,

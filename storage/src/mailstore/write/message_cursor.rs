@@ -33,8 +33,8 @@ impl<'a> MessageCursor<'a> {
         Self { after: uid.get(), ..self }
     }
 
-    /// Reads the encoded records of up to `limit` messages. Also returns the position after the last of these
-    /// messages, or `None` at the end of the set.
+    /// Reads the encoded records of up to `limit` messages. Also returns the position after the last message
+    /// read. The position is `None` at the end of the set.
     pub(in crate::mailstore) async fn read(
         self,
         tx: &mut Transaction,

@@ -1,5 +1,6 @@
-//! The outbox: one key per mailbox commit, for readers that follow all mailboxes, such as a standby, push or
-//! a search index. Nothing is written until a reader registers, and no such reader exists yet.
+//! The outbox has one key per mailbox commit. It is meant for readers that follow all mailboxes, such as a
+//! standby, a push service or a search index. Nothing is written until a reader registers, and no such reader
+//! exists yet.
 
 use std::sync::atomic::Ordering;
 

@@ -50,8 +50,8 @@ fn term_led(raft: &Raft<Types, StateMachine>) -> Option<u64> {
     (metrics.state == ServerState::Leader).then_some(metrics.vote.leader_id.term)
 }
 
-/// Waits until everything that earlier leaders committed is applied here, which is the case once the new
-/// leader's first (empty) entry is applied. Returns false if the term ends first.
+/// Waits until the new leader's first (empty) entry is applied here. At that point, everything that earlier
+/// leaders committed is applied too. Returns false if the term ends first.
 async fn wait_ready_to_lead(raft: &Raft<Types, StateMachine>, state: &ReplicaState, term: u64) -> bool {
     let mut progress = state.progress.subscribe();
     while term_led(raft) == Some(term) {

@@ -46,7 +46,7 @@ impl Group {
     }
 
     /// Adds the node as a learner, which keeps a current replica and has no vote. The node must have opened
-    /// the group with an empty folder, under an id that no other folder ever had; `Exists` otherwise.
+    /// the group with an empty folder, and no other folder may ever have used its id. `Exists` otherwise.
     pub async fn add_learner(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddLearner(node.0)).await
     }
@@ -54,8 +54,8 @@ impl Group {
     /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). `Unavailable`
     /// if it does not catch up in time. Copying then continues, and a later call completes the change.
     ///
-    /// If the node is already a member but has replaced its folder, this function and [`Group::add_learner`]
-    /// first remove it from the group.
+    /// If the node is already a member but has replaced its folder, it is first removed from the group.
+    /// [`Group::add_learner`] does the same.
     pub async fn add_voter(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddVoter(node.0)).await
     }
@@ -193,7 +193,7 @@ impl Group {
         state.map_err(|error| Error::Unavailable(format!("node {}: {error}", self.config.node).into()))
     }
 
-    /// Returns whether the folder contains nothing of the group yet.
+    /// Returns whether the folder has no data of the group yet.
     pub(in crate::raft) fn is_new(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -286,9 +286,9 @@ impl Group {
         .await
     }
 
-    /// Changes the membership in a separate task, which finishes even if the caller stops waiting: a change
-    /// of voters has two steps, and no other change may come between them. First waits for changes in
-    /// progress, including changes that an earlier leader began.
+    /// Changes the membership in a separate task, which finishes even if the caller stops waiting. This is
+    /// needed because a change of voters has two steps, and no other change may come between them. The task
+    /// first waits for changes in progress, including changes that an earlier leader began.
     pub(in crate::raft) async fn change_members<C, F>(&self, change: C) -> Result<(), ChangeError>
     where
         C: Fn(Raft<Types, StateMachine>) -> F + Send + 'static,
@@ -372,7 +372,7 @@ impl Group {
         Ok(())
     }
 
-    /// Returns whether the node has confirmed a heartbeat of this leader less than `within` ago. Also returns
+    /// Returns whether `node` has confirmed a heartbeat of this leader less than `within` ago. Also returns
     /// true if this node is not the leader, or if `node` has not responded at all yet.
     fn has_answered(&self, node: u64, within: Duration) -> bool {
         let metrics = self.raft.metrics();

@@ -59,8 +59,8 @@ impl MemberHistory {
     }
 
     /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if another
-    /// folder has or had the id, unless this folder has replaced it. The exception is needed because a
-    /// lagging member first learns of the replacement from the new folder itself.
+    /// folder has or had the id. A folder that has replaced that other folder is accepted, because a lagging
+    /// member first learns of the replacement from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {

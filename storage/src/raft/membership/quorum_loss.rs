@@ -1,5 +1,6 @@
-//! Recovery after the permanent loss of a majority of voters: one survivor continues alone. Commits that the
-//! lost voters acknowledged and the survivor never received are lost, so an operator must confirm.
+//! Recovery after the permanent loss of a majority of voters: one survivor continues alone. Any commit that
+//! the survivor never received is lost, even if the other voters acknowledged it. So an operator must confirm
+//! the recovery.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ use crate::raft::rpc::transport::NodeId;
 use crate::raft::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 use crate::{Error, Result, limits};
 
-/// The state that the survivor holds. Later commits that the lost majority acknowledged are lost.
+/// The state that the survivor holds. Later commits are lost, even if a majority acknowledged them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SurvivorState {
     /// Number of entries in the survivor's log. Entries that were never acknowledged are kept too.
@@ -36,8 +37,8 @@ pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
     remains
 }
 
-/// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, which proves that
-/// the caller has seen what may be lost. The other voters must never start again with their folders, since
+/// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, as proof that the
+/// caller has seen what may be lost. The other voters must never start again with their folders, since
 /// they would form a second group. All other voters and learners are removed; they can rejoin only with an
 /// empty folder under a new id. The group must be closed on this node.
 pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {

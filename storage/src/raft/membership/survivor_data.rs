@@ -72,8 +72,8 @@ impl SurvivorData {
     }
 }
 
-/// Adds a write to the transaction. Copies its octets, because they are slices of whole log entries, which
-/// would otherwise stay in memory.
+/// Adds a write to the transaction. The write's octets are slices of log entries. They are copied, so that
+/// the whole entries do not stay in memory.
 fn add(tx: &mut Transaction, write: &WriteOp) {
     let copy = |octets: &Bytes| Bytes::copy_from_slice(octets);
     match write {

@@ -54,7 +54,7 @@ pub(in crate::raft) enum Request {
     Introduce(()),
     /// Asks for the commit index, confirmed by a majority.
     ReadIndex(()),
-    /// Asks for a version at least as new as every commit that was acknowledged before the request.
+    /// Asks for a version that includes every commit acknowledged before the request.
     ReadVersion(()),
     Get(Get),
     Range(GetRange),
@@ -187,7 +187,7 @@ wire_fields!(GetRange { at, range, limit });
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::raft) struct ReplicaInfo {
     pub(in crate::raft) incarnation: u64,
-    /// Whether the folder contains nothing of the group yet.
+    /// Whether the folder has no data of the group yet.
     pub(in crate::raft) is_new: bool,
 }
 

@@ -14,7 +14,7 @@ use super::transport::{CallError, CallTimeouts, NodeId};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// How long a voter that has failed is tried only after all other voters.
+/// After a voter fails, the router tries all other voters first for this long.
 const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 
 /// This node's own replica, as the router uses it.
@@ -119,8 +119,8 @@ impl Router {
         self.call_with_retry(call, patience, first, false).await
     }
 
-    /// Returns the leader that this node's replica knows, or else the last leader that the router knew;
-    /// `None` if that leader failed recently.
+    /// Returns the leader according to this node's replica, and falls back to the router's cached leader.
+    /// Skips a leader that failed recently.
     fn likely_leader(&self) -> Option<NodeId> {
         let here = self.local.get().and_then(Weak::upgrade).and_then(|member| member.known_leader());
         let known = self.known.lock();
@@ -214,9 +214,9 @@ impl Router {
     }
 }
 
-/// Returns the timeouts for one node. If a request must not be resent, sending it may take up to
-/// `CALL_TIMEOUT`, after which another node is tried. Once the request is sent, its response may take all the
-/// remaining time.
+/// Returns the timeouts for a call to one node. A request that must not be resent has `CALL_TIMEOUT` to be
+/// sent. If it is still unsent by then, another node is tried. Once the request is sent, its response may
+/// take all the remaining time.
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(limits::CALL_TIMEOUT), answer: left },

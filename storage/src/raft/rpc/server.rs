@@ -165,8 +165,8 @@ impl Group {
         false
     }
 
-    /// Returns the membership history as this node knows it. A raised recovery epoch counts even before it is
-    /// applied, so that a lone survivor rejects the folders of the other nodes as soon as it starts.
+    /// Returns the membership history as this node knows it. A new recovery epoch takes effect even before
+    /// its log entry is applied, so that a lone survivor rejects the other nodes' folders from the start.
     pub(in crate::raft) fn roster(&self) -> MemberHistory {
         let mut roster = self.state.roster();
         roster.invalidate_others(self.raft.metrics().borrow_watched().membership_config.membership());

@@ -30,8 +30,8 @@ pub(in crate::raft) struct SnapshotReader {
 
 impl SnapshotReader {
     /// Starts a transfer of all pairs of the scan. The trailer states which log entries the pairs include.
-    /// The transfer ends with an error when less than `reserve_octets` are free, because a transfer prevents
-    /// the deletion of log files, which may fill the disk.
+    /// Log files cannot be deleted during a transfer, so they may fill the disk. The transfer therefore ends
+    /// with an error when less than `reserve_octets` are free.
     pub(in crate::raft) fn new(whole: FullScan, reserve_octets: u64, ending: SnapshotTrailer) -> Self {
         Self { transfer: rand::random(), whole, reserve_octets, number: 0, ending }
     }

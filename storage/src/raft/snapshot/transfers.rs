@@ -1,6 +1,6 @@
 //! Tracks members that are receiving a snapshot or catching up after one. As long as such a member responds,
-//! the log entries that it needs next are kept. Without this, the group would send snapshots forever if the
-//! log were purged faster than a snapshot can be sent.
+//! the log entries that it needs next are kept. Otherwise the log could be purged faster than a snapshot is
+//! sent, and the group would send snapshots forever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,8 +44,8 @@ impl SnapshotTransfers {
     }
 
     /// Returns how long to wait after a failed transfer to `node`. An open snapshot blocks the deletion of
-    /// log files, so without this delay, repeated transfers to a node that cannot store a snapshot would fill
-    /// the sender's disk.
+    /// log files. Without this delay, a node that cannot store snapshots would cause constant transfers, and
+    /// log files would fill the sender's disk.
     pub(in crate::raft) fn retry_delay(&self, node: u64) -> Duration {
         let first = Backoff::new(limits::SNAPSHOT_BACKOFF_MAX, limits::SNAPSHOT_RETRY_MAX);
         self.backoffs.lock().entry(node).or_insert(first).next_delay()

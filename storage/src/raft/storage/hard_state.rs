@@ -1,7 +1,7 @@
 //! Hard state of a replica: vote, purge position, tree number and pending snapshot. The file has two equal
-//! halves with checksums. A change is written and synced to one half after the other, so a power loss leaves
-//! the old or the new state, and damage to one half loses nothing. A failed write rejects the change; a
-//! failed sync ends the process, as a failed sync of the log does.
+//! halves with checksums. A change is written and synced to one half, and then to the other. So a power loss
+//! leaves either the old or the new state, and damage to one half loses nothing. If a write fails, the change
+//! is rejected. If a sync fails, the process exits, as it does when a sync of the log fails.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,8 @@
-//! Identity of a group's folder: group, node and incarnation, a random number drawn when the folder is
-//! created. If a node restarts with an empty folder under its old id, the incarnation differs and the group
-//! rejects its votes, because the node may already have voted with the lost folder. A folder that replaces an
-//! old copy has a slightly higher incarnation, so that all members know which of the two is newer.
+//! Identity of a group's folder: group, node and incarnation. The incarnation is a random number, drawn when
+//! the folder is created. If a node restarts with an empty folder under its old id, the incarnation differs.
+//! The group then rejects the node's votes, because the node may already have voted with the lost folder. A
+//! folder that replaces an old copy has a slightly higher incarnation, so that all members know which of the
+//! two is newer.
 
 use std::path::Path;
 
@@ -46,8 +47,8 @@ impl ReplicaIdentity {
     }
 }
 
-/// Returns whether the folder with `incarnation` has replaced the same node's folder with the incarnation
-/// `old`.
+/// Returns whether the folder `incarnation` has replaced the folder `old`. Both arguments are incarnations of
+/// the same node's folders.
 pub(in crate::raft) fn has_replaced(old: u64, incarnation: u64) -> bool {
     // Incarnation 0 means that there is no folder.
     old != 0 && (1..=SUCCESSORS).contains(&incarnation.wrapping_sub(old))

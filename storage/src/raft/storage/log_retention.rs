@@ -23,9 +23,9 @@ pub(in crate::raft) struct LogRetention {
 }
 
 impl LogRetention {
-    /// Lets openraft purge entries that the tree's files contain, except those kept for lagging voters. Also
-    /// permits the deletion of purged log files, and removes replaced trees. The task ends when the group
-    /// does.
+    /// Lets openraft purge entries that are already in the tree's files, except the entries that are kept for
+    /// lagging voters. Also permits the deletion of purged log files, and removes replaced trees. The task
+    /// ends when the group does.
     pub(in crate::raft) async fn run(self) {
         let mut ticks = tokio::time::interval(limits::RAFT_PURGE_INTERVAL);
         loop {
@@ -74,8 +74,8 @@ impl LogRetention {
     }
 }
 
-/// Returns the highest index, in openraft's numbering, that may be purged. The result excludes entries that
-/// the tree still needs, and the whole segments that hold the last `kept_octets` of the log.
+/// Returns the highest index, in openraft's numbering, that may be purged. Entries that the tree still needs
+/// are kept. So is every segment that holds some of the last `kept_octets` of the log.
 fn upto(log: &LogStore, persisted: u64, kept_octets: u64) -> Option<u64> {
     let mut octets = 0;
     let segments = log.log().segments();

@@ -38,7 +38,7 @@ struct Durable {
     failed: Option<Error>,
 }
 
-/// Returns the first index that the write-ahead log must contain if the entries up to `gone` may be missing.
+/// Returns the first index that the write-ahead log must contain. Entries up to `gone` may be missing.
 fn first_required(gone: Option<LogId>) -> u64 {
     gone.map_or(0, |id| wal_index(&id)) + 1
 }
@@ -158,8 +158,8 @@ impl LogStore {
         if last.map(|last| last.index) > purged.map(|purged| purged.index) { last } else { purged }
     }
 
-    /// Reads entries of the range until their size reaches `octets`, but at least one entry if there is any.
-    /// The read stops at the first missing entry.
+    /// Reads entries of the range until their total size reaches `octets`. Returns at least one entry, if
+    /// there is any. The read stops at the first missing entry.
     pub(in crate::raft) fn read(&self, begin: u64, end: u64, octets: usize) -> Result<Vec<LogEntry>> {
         let begin = begin.max(first_required(self.held().purged) - 1);
         let end = end.min(self.last().map_or(0, |last| last.index + 1));

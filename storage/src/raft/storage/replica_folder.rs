@@ -1,10 +1,10 @@
 //! Works on a group's folder while the group is closed: reads and writes the generation of the folder's data,
 //! and replaces an old copy.
 //!
-//! A node raises the generation regularly, both in this folder and in a place outside its disk. So a folder
-//! with a lower generation is an old copy, which lacks entries and votes that the node has confirmed. An
-//! empty folder takes its place, and the group copies its state into that folder. Meanwhile the old copy
-//! stays next to the new folder:
+//! A node raises the generation regularly, both in this folder and in a place outside its disk. If the
+//! folder's generation is lower than the one stored outside, the folder is an old copy. It then lacks entries
+//! and votes that the node has confirmed. An empty folder takes its place, and the group copies its state
+//! into the empty folder. Meanwhile the old copy stays next to the new folder:
 //!
 //! | folder | content |
 //! | --- | --- |
@@ -66,8 +66,8 @@ impl ReplicaFolder {
     }
 
     /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation
-    /// [`Self::CURRENT`]. After a crash at any point either the old copy is still there, or
-    /// [`ReplicaFolder::resume`] continues.
+    /// [`Self::CURRENT`]. After a crash at any point, either the old copy is still in place, or
+    /// [`ReplicaFolder::resume`] completes the replacement.
     pub fn replace(&self) -> Result<()> {
         let Some(identity) = ReplicaIdentity::load(&self.0)? else {
             return Err(Error::Corrupt(format!("{} has no file \"identity\"", self.0.display()).into()));

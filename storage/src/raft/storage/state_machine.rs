@@ -188,9 +188,9 @@ impl StateMachine {
             }
             EntryPayload::Normal(proposal) => {
                 let (term, batch) = proposal.parts()?;
-                // Skip an entry whose conflicts were checked in one term but that was appended in another,
-                // because it may follow conflicting writes. Every member sees the same two terms and makes
-                // the same decision.
+                // Skip an entry that was checked for conflicts in one term but appended in another.
+                // Conflicting writes may have been committed in between. Every member sees the same two
+                // terms and makes the same decision.
                 if term == id.leader_id.term {
                     self.apply_batch(id, batch).await?;
                     ApplyOutcome::Applied

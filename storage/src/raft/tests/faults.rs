@@ -318,7 +318,7 @@ async fn lost_majority_recovers_only_with_confirmation() {
     cluster.assert_equal().await;
 }
 
-/// Checks both commits that the tree's files contain and commits that are only in the log.
+/// Checks two kinds of commits: those in the tree's files, and those that are only in the log.
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_recovery_keeps_later_commits() {
     let mut cluster = Cluster::of(3, 9).await;

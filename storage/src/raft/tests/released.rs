@@ -1,6 +1,6 @@
-//! Tests that messages between nodes keep the encoding that released versions send and expect, because
-//! neighbouring releases run side by side during an upgrade. The same encodings are on disk, in logs and
-//! snapshots.
+//! Tests that messages between nodes are still encoded as in released versions. This matters because
+//! consecutive releases run side by side during an upgrade. Logs and snapshots on disk use the same
+//! encodings.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -60,8 +60,8 @@ fn failed_sync_closes_log() {
     assert!(later.is_err(), "an append after a failed sync must fail");
 }
 
-/// Entries of a failed sync are readable after a restart although the disk does not have them. They must be
-/// rewritten, so that a later power loss does not remove what was read.
+/// After a failed sync and a restart, the unsynced entries are readable although they are not on disk. They
+/// must be rewritten, so that a later power loss does not remove entries that were already read.
 #[test]
 fn entries_after_failed_sync_are_rewritten() {
     let disk = SimulatedDisk::default();
@@ -173,7 +173,8 @@ fn partial_end_marker_is_not_corruption() {
     }
 }
 
-/// The failed marker cannot be erased, so the log closes even though no caller is waiting for a result.
+/// Writing the sync marker fails, and the failed write cannot be erased. The log must close even though no
+/// caller is waiting for a result.
 #[test]
 fn failed_end_marker_closes_log() {
     // If the marker was written before the power loss, nothing fails.
