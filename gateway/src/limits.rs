@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Timeout for a TLS handshake with a client. It is long enough for a slow phone, which needs several
-/// seconds, but it closes handshakes that are never finished.
+/// seconds. A connection that never finishes its handshake is closed after this time.
 pub const TLS_HANDSHAKE: Duration = Duration::from_secs(30);
 /// Backlog of connections waiting for accept; the kernel may enforce a lower limit. Further connections are
 /// delayed or rejected by the kernel.
@@ -14,14 +14,15 @@ pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
-/// When a port is at its connection limit, one search for idle connections serves several new clients: as
-/// many as the number of open connections divided by this value.
+/// When a port is at its connection limit, one search for idle connections serves several new clients. The
+/// number of clients served is the number of open connections divided by this value.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
 pub const ACCOUNT_CONNECTIONS: usize = 100;
-/// The connection limit of a source, divided by this value, is held in reserve. An account that exceeds
-/// [`ACCOUNT_CONNECTIONS`] cannot use the reserve, so other accounts at that source can still connect.
+/// Part of each source's connection limit is held in reserve: the limit divided by this value. An account
+/// that exceeds [`ACCOUNT_CONNECTIONS`] cannot use the reserve, so other accounts at that source can still
+/// connect.
 pub const SOURCE_RESERVE_SHARE: usize = 5;
 /// Maximum length of a PROXY header, in octets. The addresses take 52 at most, and load balancers add a few
 /// hundred.
@@ -34,7 +35,8 @@ pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// A warning is logged if the first clients, up to this number, all have the same private address.
+/// Number of first clients whose addresses are compared. A warning is logged if they all have the same
+/// private address.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.
@@ -47,7 +49,7 @@ pub const LINE_OCTETS: usize = 998;
 /// fewer than ten levels; each level costs one boundary comparison per delimiter line.
 pub const MIME_DEPTH: usize = 64;
 /// Maximum parsed parts per message; further parts remain unparsed in the body of their parent part. At about
-/// 100 octets per part, the structure of the worst message needs about one megabyte.
+/// 100 octets per part, the parsed structure needs about one megabyte in the worst case.
 pub const MIME_PARTS: usize = 10_000;
 /// Maximum number of octets of a header section that are searched for fields. The limit does not affect
 /// finding the end of the section.
@@ -61,8 +63,8 @@ pub const MIME_PARAMETERS: usize = 100;
 /// Maximum size of the encoded summary stored beside a message, in octets; a larger summary is computed from
 /// the body when needed.
 pub const SUMMARY_OCTETS: usize = 64 * 1024;
-/// Maximum number of references to other messages that a summary keeps. A longer list is reduced to its first
-/// reference and its last references.
+/// Maximum number of references to other messages that a summary keeps. If a list is longer, the summary
+/// keeps the first reference and the end of the list.
 pub const REFERENCES: usize = 40;
 /// Maximum length of a message identifier that a summary keeps, in octets: RFC 5322 §2.1.1 limits a line to
 /// 998.
@@ -102,10 +104,10 @@ pub const INDEXER_BATCH_OCTETS: u64 = 512 * 1024;
 /// Number of mailboxes that the indexer lists at once.
 pub const INDEXER_MAILBOXES: usize = 100;
 
-/// Maximum length of a decoded SASL response, in octets: RFC 4616 §2 requires three strings of 255 octets,
-/// and tokens of other mechanisms are a few times as long.
+/// Maximum length of a decoded SASL response, in octets: RFC 4616 §2 requires support for three strings of
+/// 255 octets each. Tokens of other mechanisms are a few times as long.
 pub const SASL_RESPONSE_OCTETS: usize = 8192;
-/// Maximum password length, in octets; RFC 4616 §2 requires 255.
+/// Maximum password length, in octets; RFC 4616 §2 requires at least 255.
 pub const PASSWORD_OCTETS: usize = 1024;
 /// Maximum login name length, in octets: the longest address.
 pub const LOGIN_OCTETS: usize = 320;
@@ -123,10 +125,11 @@ pub const BCRYPT_COST: u32 = 14;
 pub const SHA_CRYPT_ROUNDS: u32 = 500_000;
 /// Maximum rounds of an imported PBKDF2 hash: about a second.
 pub const PBKDF2_ROUNDS: u32 = 2_000_000;
-/// Minimum interval between two checks of whether SCRAM works for all accounts. The check is repeated after
-/// the directory has changed.
+/// Minimum interval between two SCRAM checks. Each check tests whether SCRAM works for all accounts, and is
+/// repeated after the directory has changed.
 pub const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval between two SCRAM checks is also at least this multiple of the time that the last check took.
+/// The duration of the last SCRAM check is multiplied by this factor. The next check waits at least that
+/// long, and at least [`SCRAM_CHECK_INTERVAL`].
 pub const SCRAM_CHECK_SHARE: u32 = 50;
 /// How long a login waits for its imported hash to be replaced. Without a quorum the login continues after
 /// this time.
@@ -178,8 +181,8 @@ pub const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
 pub const LOGIN_BATCH_ACCOUNTS: usize = 200;
 /// Number of wrong passwords for one login from one source, after which that login is locked for that source.
 pub const LOGIN_FAILURES: usize = 5;
-/// Replaces [`LOGIN_FAILURES`] for a source from which the login has succeeded before, so that the owner's
-/// typing errors do not lock out their other devices behind the same address.
+/// Replaces [`LOGIN_FAILURES`] for a source from which the login has succeeded before. This higher limit
+/// keeps a user's typing errors from locking out that user's other devices behind the same address.
 pub const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 /// Number of failed logins from one source, across all login names, after which the source is locked. This
 /// stops password spraying.
@@ -235,7 +238,7 @@ pub const COMMAND_LINE_OCTETS: usize = 4096;
 pub const LOGIN_LINE_OCTETS: usize = 12_288;
 /// Timeout for the next command: RFC 5321 §4.5.3.2.7 requires at least five minutes.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// Timeout for the next data of a message: RFC 5321 §4.5.3.2.5 allows clients three minutes.
+/// Timeout for the next block of message data: RFC 5321 §4.5.3.2.5 allows clients three minutes.
 pub const MESSAGE_BLOCK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Timeout for a message that arrives more slowly than [`MESSAGE_RATE_OCTETS_PER_SECOND`].
 pub const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -246,10 +249,10 @@ pub const MESSAGE_RATE_OCTETS_PER_SECOND: u64 = 1024;
 pub const CLIENT_ERRORS: u32 = 20;
 /// Number of failed logins after which a connection is closed.
 pub const CONNECTION_LOGIN_FAILURES: u32 = 3;
-/// Number of recipients rejected with 5xx after which a connection is closed, because the client is evidently
+/// A connection is closed after this many recipients were rejected with 5xx, because the client is evidently
 /// guessing addresses.
 pub const REFUSED_RECIPIENTS: u32 = 100;
-/// Number of recipients deferred with 4xx after which the connection is closed. Each complete message resets
+/// A connection is closed after this many recipients were deferred with 4xx. Each complete message resets
 /// the count. RFC 5321 §4.5.3.1.10 requires `452` for each recipient over a transaction's limit. A client
 /// that sends the deferred recipients in further transactions stays far below this number.
 pub const DEFERRED_RECIPIENTS: u32 = 10_000;
@@ -257,7 +260,7 @@ pub const DEFERRED_RECIPIENTS: u32 = 10_000;
 /// must use another transaction. The queue stores all recipients of a transaction, with their delivery state,
 /// in one entry.
 pub const RECIPIENTS_OCTETS: usize = 512 * 1024;
-/// Number of commands that send no mail (NOOP, RSET, VRFY …) after which the connection is closed. Each
+/// The connection is closed after this many commands that send no mail (NOOP, RSET, VRFY …). Each
 /// complete message resets the count.
 pub const JUNK_COMMANDS: u32 = 200;
 /// Initial memory reservation for a message of undeclared size, in octets. Most messages are smaller.
@@ -269,8 +272,8 @@ pub const MESSAGE_MEMORY_DECLARED_OCTETS: usize = 64 * 1024;
 /// buffer.
 pub const MESSAGE_MEMORY_SLACK_OCTETS: usize = 16 * 1024;
 /// Once a message's reservation exceeds this many octets, its buffer is allocated at the maximum message
-/// size, so that the buffer never has to be copied to grow. For smaller buffers, copying is cheaper than the
-/// system call.
+/// size. The buffer then never has to be copied to grow. For smaller buffers, copying is cheaper than the
+/// system call for such a large allocation.
 pub const MESSAGE_MEMORY_WHOLE_OCTETS: usize = 1024 * 1024;
 /// An oversized message or BDAT chunk is read and dropped up to this multiple of the size limit, so that the
 /// client gets its reply in order. If the client sends more than that, the connection is closed.
@@ -323,12 +326,12 @@ pub const AUTHOR_DOMAINS: usize = 4;
 pub const CLIENT_NAMES: usize = 3;
 /// Maximum number of SPF terms that cause DNS lookups, across all records of an evaluation (RFC 7208 §4.6.4).
 pub const SPF_TERMS: usize = 10;
-/// Maximum number of hosts that are looked up for one `mx` term, and of client names for one `ptr` term
-/// (RFC 7208 §4.6.4).
+/// Maximum number of hosts that are looked up for one `mx` term. The same limit applies to the client names
+/// for one `ptr` term (RFC 7208 §4.6.4).
 pub const SPF_HOSTS: usize = 10;
 /// Maximum number of lookups in an SPF evaluation that find no records (RFC 7208 §4.6.4).
 pub const SPF_VOID_LOOKUPS: usize = 2;
-/// How long a DNS block list is trusted, or switched off, before it is tested again.
+/// Interval between two tests of a DNS block list. The list stays in use or switched off until the next test.
 pub const BLOCKLIST_TEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Interval at which a node checks whether a switched-off list is due for its next test.
 pub const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
@@ -342,7 +345,7 @@ pub const FILTER_TEST_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum size of a message that spamd scans, in octets. SpamAssassin's own client also skips larger
 /// messages, because scanning them takes minutes.
 pub const SPAMD_OCTETS: usize = 500 * 1024;
-/// Maximum moves to and from Junk that are queued for the filters to learn from.
+/// Maximum number of moves to and from Junk that are queued for filter training.
 pub const LEARNING_MOVES: usize = 1000;
 /// Maximum number of messages per move that are used to train the filters.
 pub const LEARNED_MESSAGES: usize = 100;
@@ -407,8 +410,8 @@ pub const OUTBOUND_TRANSACTIONS: u32 = 100;
 /// attempt starts with other addresses.
 pub const OUTBOUND_HOST_CONNECTS: usize = 2;
 /// Timeout for connecting to another server, up to its EHLO reply. The timeout is short because some servers
-/// never reply. Other servers send their greeting late, after slow DNS lookups. For their sake, one delivery
-/// per address may continue to wait for as long as RFC 5321 allows.
+/// never reply. Other servers send their greeting late, after slow DNS lookups. To reach those slow servers,
+/// one delivery per address may continue to wait for as long as RFC 5321 allows.
 pub const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a delivery to another server counts as slow. Slow deliveries may use at most half of the
 /// connections.
@@ -442,7 +445,7 @@ pub const REPORT_ROWS: usize = 2000;
 pub const REPORT_TEXT_OCTETS: usize = 100;
 /// Memory for parsing a report, in addition to the memory of the message that contains it.
 pub const REPORT_MEMORY_OCTETS: usize = 8 * REPORT_UNPACKED_OCTETS;
-/// Maximum total size of the reports about one domain that are stored within one to two hours.
+/// Maximum total size of the reports that are stored for one domain within a window of one to two hours.
 pub const REPORTS_HOURLY_OCTETS: i64 = 4 << 20;
 /// Minimum size that is charged to [`REPORTS_HOURLY_OCTETS`] for one report.
 pub const REPORT_LEAST_OCTETS: usize = 1 << 10;
@@ -466,8 +469,8 @@ pub const OBSERVATIONS_BATCH: usize = 50;
 pub const REPORT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of addresses to which one report is sent.
 pub const REPORT_ADDRESSES: usize = 4;
-/// An account cannot send once the filters have found spam or malware in this many of its messages within one
-/// to two hours.
+/// An account is blocked from sending once the filters have found spam or malware in this many of its
+/// messages. The messages are counted over a window of one to two hours.
 pub const OUTGOING_SPAM: i64 = 5;
 /// If the name servers do not validate DNSSEC, DANE stays off for this time before the name servers are
 /// probed again.
@@ -492,8 +495,8 @@ pub const TLS_SUCCESS_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 pub const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 /// Number of entries that the queue worker claims at once.
 pub const QUEUE_CLAIMS: usize = 64;
-/// Maximum number of new entries that are claimed for this node's worker but that the worker has not started
-/// yet. Further entries stay unclaimed, so that any node can take them.
+/// Maximum number of new entries that are already claimed and are waiting for this node's worker to start
+/// them. Further entries stay unclaimed, so that any node can take them.
 pub const QUEUE_HANDED_OVER: usize = 128;
 /// Backoff of the queue worker after a storage error.
 pub const QUEUE_BACKOFF: Duration = Duration::from_secs(1);
@@ -513,8 +516,8 @@ pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum pause after a provider has asked this server to slow down.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// The connection limit of a rate-limited provider grows by one each time the provider has accepted this many
-/// messages per allowed connection.
+/// Number of messages per allowed connection that a rate-limited provider must accept before its connection
+/// limit grows by one.
 pub const PROVIDER_ACCEPTED: usize = 10;
 /// Number of concurrent deliveries per sender that a node treats as personal mail. Further deliveries count
 /// as bulk mail, which yields to other mail.
@@ -555,17 +558,17 @@ pub const QUEUE_GROUPS_PARALLEL: usize = 8;
 /// Maximum length of a Sieve script, in octets, so that it fits into a record of the directory. Scripts that
 /// mail programs generate are a few kilobytes long.
 pub const SIEVE_SCRIPT_OCTETS: usize = 60 * 1024;
-/// Maximum nesting of blocks and tests in a Sieve script; RFC 5228 §2.10.5 requires 15.
+/// Maximum nesting of blocks and tests in a Sieve script; RFC 5228 §2.10.5 requires at least 15.
 pub const SIEVE_NESTING: usize = 32;
-/// Maximum nesting of included Sieve scripts; RFC 6609 §3.1 requires three.
+/// Maximum nesting of included Sieve scripts; RFC 6609 §3.1 requires at least three.
 pub const SIEVE_INCLUDES: usize = 10;
-/// Maximum number of octets that one run of a Sieve script compares. Comparing them takes less than a second.
+/// Maximum number of octets that one run of a Sieve script may compare. This takes less than a second.
 pub const SIEVE_WORK_OCTETS: usize = 128 << 20;
 /// Maximum number of octets of decoded text that the `body` tests of a Sieve script search.
 pub const SIEVE_BODY_OCTETS: usize = 4 << 20;
-/// Maximum length of a Sieve variable, in octets; RFC 5229 §6 requires 4000 characters.
+/// Maximum length of a Sieve variable, in octets; RFC 5229 §6 requires at least 4000 characters.
 pub const SIEVE_STRING_OCTETS: usize = 16 * 1024;
-/// Maximum variables of a Sieve script; RFC 5229 §6 requires 128.
+/// Maximum variables of a Sieve script; RFC 5229 §6 requires at least 128.
 pub const SIEVE_VARIABLES: usize = 256;
 /// Maximum memory for a compiled regular expression in a Sieve script, in octets.
 pub const SIEVE_REGEX_OCTETS: usize = 256 * 1024;
@@ -594,8 +597,8 @@ pub const FILTERED_RECIPIENTS: usize = 2_000;
 pub const FILING_OCTETS: usize = 16 * 1024;
 /// Number of days for which DSNs about forwarded mail are accepted.
 pub const RETURN_PATH_DAYS: i64 = 30;
-/// Maximum number of a message's recipient addresses that are compared with the account's addresses to decide
-/// whether an automatic reply is sent.
+/// Maximum number of a message's recipient addresses that are compared with the account's addresses. The
+/// comparison decides whether an automatic reply is sent.
 pub const REPLY_ADDRESSES: usize = 100;
 
 /// Maximum length of a step's detail in the message trace, in octets: enough for a long reply of another

@@ -39,8 +39,8 @@ const REFUSALS: [&str; 9] = [
     "unknown_recipient",
 ];
 
-/// Describes the metrics to the recorder. Also registers, with the value zero, the metrics that might
-/// otherwise never be recorded.
+/// Describes the metrics to the recorder. Metrics that might otherwise never be recorded are also registered
+/// with the value zero.
 pub fn describe() {
     describe_counter!(ACCEPTED, "Messages accepted over SMTP and LMTP");
     describe_counter!(REFUSED, "Negative replies to SMTP and LMTP clients, by class of reason");
@@ -179,7 +179,7 @@ pub(crate) fn sending_limit_reached() {
     counter!(SENDING_LIMIT).increment(1);
 }
 
-/// Counts a message that an account has submitted and that the filters classify as spam or malware.
+/// Counts a submitted message that the filters classify as spam or malware.
 pub(crate) fn outgoing_spam() {
     counter!(OUTGOING_SPAM).increment(1);
 }

@@ -16,8 +16,8 @@ use crate::limits;
 pub struct MergedQueue {
     /// Messages that were added to the queue. In a dry run, the messages that would be added.
     pub new: u64,
-    /// Messages that this installation has or had in its queue, or that the former primary region has
-    /// delivered.
+    /// Messages that need no merge: either they are or were in this installation's queue, or the former
+    /// primary region has delivered them.
     pub known: u64,
     /// Messages that cannot be read.
     pub failed: u64,

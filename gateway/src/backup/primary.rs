@@ -51,7 +51,7 @@ pub struct PrimaryStores {
 
 impl Primary {
     /// Creates the state of a primary region that has not answered yet. [`Self::opened`] later connects
-    /// `trace` to its store.
+    /// `trace` to that region's database.
     pub fn new(trace: Trace) -> Self {
         Self { inner: Arc::new(Inner { trace, ..Inner::default() }) }
     }

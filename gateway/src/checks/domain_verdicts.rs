@@ -8,11 +8,11 @@ use super::header_fields::spam_status;
 use super::verdict::{Action, DomainVerdict};
 use crate::limits;
 
-/// Returns the judgement for the message, and the verdicts of the domains that differ from that judgement.
+/// Returns the judgement for the message, and each domain verdict that differs from that judgement.
 /// Returns `None` if `judged` is empty.
 ///
 /// The message is deferred if any domain defers it, and refused only if all domains refuse it. If only some
-/// refuse it, it is accepted and is junk in those domains.
+/// domains refuse it, the message is accepted, and those domains treat it as junk.
 pub(super) fn combine(judged: Vec<(DomainId, Judgement)>) -> Option<(Judgement, Vec<DomainVerdict>)> {
     let action = |judgement: &Judgement| judgement.verdict.action;
     if let Some((_, deferred)) = judged.iter().find(|(_, one)| action(one) == Action::Defer) {

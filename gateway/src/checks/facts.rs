@@ -43,7 +43,7 @@ pub struct Facts {
 pub enum Addressees {
     /// All recipients are `postmaster` or `abuse`. These addresses must stay reachable (RFC 5321 §4.5.1).
     Roles,
-    /// All recipients only forward to other systems, and none is `postmaster` or `abuse`.
+    /// Every recipient is a forwarding address without a mailbox, and none is `postmaster` or `abuse`.
     WithoutMailbox,
     /// Any other set of recipients.
     Other,

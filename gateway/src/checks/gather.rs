@@ -45,7 +45,7 @@ pub struct Arrival<'a> {
     pub received: Timestamp,
 }
 
-/// Returns the distinct domains in From. Stops after [`limits::AUTHOR_DOMAINS`] + 1 of them.
+/// Returns the distinct domains in From. Returns at most [`limits::AUTHOR_DOMAINS`] + 1 domains.
 pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
     let mut domains: Vec<DomainName> = Vec::new();
     for author in authors::authors(&message[..header::length(message)]).from {

@@ -43,7 +43,7 @@ pub struct Judge {
 pub struct Judged {
     /// The verdict.
     pub verdict: Verdict,
-    /// Verdicts of the recipient domains that differ from `verdict`.
+    /// The verdict of each recipient domain whose verdict differs from `verdict`.
     pub domain_verdicts: Vec<DomainVerdict>,
     /// Header fields for the message, each with its CRLF.
     pub header: String,
@@ -128,8 +128,8 @@ impl Judge {
         self.policy.enabled && !self.trusts(client)
     }
 
-    /// Returns whether this client is in `unchecked_networks`, and so is trusted to have checked the mail
-    /// itself.
+    /// Returns whether this client is in `unchecked_networks`. Such a client is trusted to have checked the
+    /// mail already.
     pub fn trusts(&self, client: IpAddr) -> bool {
         self.policy.unchecked_networks.iter().any(|network| network.contains(client))
     }

@@ -19,8 +19,8 @@ pub struct Observation {
     pub message: ObservedMessage,
 }
 
-/// Returns what to report about the message. Returns `None` if the domain requests no reports, or if the
-/// message is itself a report, because reports must not cause further reports.
+/// Returns what to report about the message, or `None` if the domain requests no reports. Also returns `None`
+/// if the message is itself a report, because reports must not cause further reports.
 pub(super) fn observe(facts: &Facts, action: Action, message: &[u8]) -> Option<Observation> {
     let reported = facts.dmarc.reported.as_ref()?;
     let requested = match facts.dmarc.result {

@@ -17,7 +17,7 @@ pub struct PolicyConfig {
     pub unchecked_networks: Vec<Network>,
     /// Action for mail that fails DMARC, if the domain's policy is to quarantine or reject it.
     pub dmarc_fail: FailureAction,
-    /// Action for mail from a domain of this system that neither SPF nor DKIM confirms.
+    /// Action for mail that claims to come from a domain of this system, if neither SPF nor DKIM confirms it.
     pub own_domain_unauthenticated: FailureAction,
     /// Domains whose ARC seals are trusted, such as those of mailing lists.
     pub arc_sealers: Vec<DomainName>,
@@ -27,9 +27,9 @@ pub struct PolicyConfig {
     pub junk_score: f32,
     /// Action for mail from clients that are on a block list.
     pub listed_clients: ListedAction,
-    /// Which mail the client must send again after a minute.
+    /// Which mail is greylisted. The client must send such mail again after a minute.
     pub greylisting: Greylisting,
-    /// Number of unknown recipients that a client may try within an hour; 0 means no limit.
+    /// Maximum number of unknown recipients that a client may try within an hour; 0 means no limit.
     pub unknown_recipients: u32,
     /// DNS block lists.
     pub dnsbl: Vec<BlocklistConfig>,
@@ -41,7 +41,7 @@ pub struct PolicyConfig {
     pub messages_per_hour: MessagesPerHour,
 }
 
-/// Number of messages that other servers may send within an hour; 0 means no limit.
+/// Maximum number of messages that other servers may send within an hour; 0 means no limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MessagesPerHour {

@@ -9,8 +9,8 @@ use crate::limits;
 pub(super) struct TagList(Vec<(String, String)>);
 
 impl TagList {
-    /// Parses a list, and skips elements without `=`. Returns `None` if a tag is repeated, which makes a list
-    /// invalid, or if there are more than [`limits::TAGS`] tags.
+    /// Parses a list, and skips elements without `=`. Returns `None` if there are more than [`limits::TAGS`]
+    /// tags, or if a tag is repeated. A repeated tag makes the list invalid.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
         // `from_utf8` is several times faster for valid text.
         let text = str::from_utf8(text).map_or_else(|_| String::from_utf8_lossy(text), Cow::Borrowed);

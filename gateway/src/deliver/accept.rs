@@ -197,8 +197,8 @@ impl Deliverer {
         }
         queued.into_iter().for_each(|step| self.inner.trace.record(step));
         journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
-        // From here on the caller may reply 250: the message is durable in the queue. Each recipient gets it,
-        // or the sender gets a DSN where one is due.
+        // From here on the caller may reply 250: the message is durable in the queue. For each recipient,
+        // either the message is delivered, or the sender gets a DSN if one is required.
         if let Some(handoff) = handoff {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
@@ -213,7 +213,8 @@ impl Deliverer {
     }
 }
 
-/// Returns the trace step that lists the recipients left to the queue worker, or `None` if there are none.
+/// Returns the trace step that lists the recipients that the queue worker must handle. Returns `None` if
+/// there are no such recipients.
 fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
     let is_waiting = |one: &&Recipient| one.target == DeliveryTarget::Remote && !one.is_final();
     let waiting: Vec<_> = envelope.recipients.iter().filter(is_waiting).collect();
@@ -363,7 +364,7 @@ mod tests {
         let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;
         assert!(matches!(second, Err(Error::Exists(_))), "{second:?}");
         assert_eq!(fixture.queue.entry(id).await.expect("is there"), first);
-        // No client can resend a DSN, so after this error the code that queues it must generate another id.
+        // No client can resend a DSN. After this error, the code that queues a DSN must generate another id.
         let reserved = fixture.database.run(async |tx| queue_id::reserve(tx, &first.entry).await).await;
         assert!(matches!(reserved, Err(Error::Exists(_))), "{reserved:?}");
     }

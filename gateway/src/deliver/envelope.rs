@@ -37,8 +37,8 @@ pub struct Envelope {
     /// ENVID as xtext (RFC 3461 §4.4).
     pub envelope_id: Option<String>,
     /// Header fields that are prepended to the stored body in every copy, each with its CRLF. They include
-    /// this server's Received, and DKIM-Signature on mail that local accounts submit. In local copies,
-    /// Return-Path and Delivered-To precede these fields.
+    /// this server's Received field. For mail that local accounts submit, they also include DKIM-Signature.
+    /// In local copies, Return-Path and Delivered-To precede these fields.
     pub added_header: String,
     /// The stored body is encrypted with this domain's key; only recipients of that domain may share it.
     pub body_domain: DomainId,
@@ -58,12 +58,14 @@ pub struct Envelope {
     #[serde(default)]
     pub return_path: ReversePath,
     /// Whether DSNs for failures are suppressed: an undeliverable message is put on hold for the operator
-    /// instead (invariant I7 in docs/architecture.md). Set if a backup region held the message while the
-    /// primary region was unavailable, or if this system accepted it for a recipient with a mailbox on
-    /// another server. Also set for junk that is put on hold instead of being forwarded.
+    /// instead (invariant I7 in docs/architecture.md). Set in three cases:
+    ///
+    /// - A backup region held the message while the primary region was unavailable.
+    /// - This system accepted the message for a recipient with a mailbox on another server.
+    /// - The message is junk, and is put on hold instead of being forwarded.
     #[serde(default)]
     pub was_held: bool,
-    /// Verdicts of the recipient domains that differ from `verdict`.
+    /// The per-domain verdicts that differ from `verdict`.
     #[serde(default)]
     pub domain_verdicts: Vec<DomainVerdict>,
     /// Recipients that the message reaches through another address.
@@ -111,10 +113,10 @@ impl Origin {
     }
 }
 
-/// An address that forwards a message: an alias, or an account by its settings or its script.
+/// An address that forwards a message: an alias, or an account with a forwarding setting or script.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forward {
-    /// The address that the message was written to.
+    /// The address that the message was sent to.
     pub address: SmtpAddress,
     /// Positions in [`Envelope::recipients`] of the recipients to which this address forwards the message.
     pub recipients: Vec<u32>,
@@ -159,8 +161,8 @@ pub struct Recipient {
     pub last_failure: Option<LastFailure>,
     /// Whether the sender got a DSN about the delay.
     pub delay_reported: bool,
-    /// Whether no DSN is left to send: either the DSN for the final state has been queued, or no such DSN is
-    /// due.
+    /// Whether reporting is complete: either the DSN for the final state has been queued, or no such DSN is
+    /// required.
     pub reported: bool,
 }
 
@@ -311,8 +313,8 @@ impl Envelope {
         self.filings.iter().find(|filing| filing.account == account)
     }
 
-    /// Encodes the record for a new queue entry. Fails with `Overloaded` if there are so many recipients that
-    /// their delivery results, which are added later, might not fit.
+    /// Encodes the record for a new queue entry. Fails with `Overloaded` if there are too many recipients:
+    /// the entry must leave space for their delivery results, which are added later.
     pub fn new_payload(&self) -> Result<Bytes> {
         let payload = self.payload();
         match payload.len() <= QUEUE_PAYLOAD_OCTETS / 2 {
@@ -338,8 +340,8 @@ impl Envelope {
         shown.map(|recipient| recipient.address.to_string()).collect::<Vec<_>>().join(",")
     }
 
-    /// Resets to pending each failed recipient for which a DSN was due but was not sent. The next attempt
-    /// resolves these addresses again. Returns whether any recipient was reset.
+    /// Resets each failed recipient to pending if its DSN was due but was not sent. The next attempt resolves
+    /// these addresses again. Returns whether any recipient was reset.
     pub fn reopen_unreported(&mut self) -> bool {
         let is_unreported = |one: &&mut Recipient| one.state == RecipientState::Failed && !one.reported;
         let mut has_any = false;
@@ -421,8 +423,8 @@ impl Recipient {
     }
 }
 
-/// Returns the id of the operation that stores a message in an account. It is the same for every attempt on
-/// every node, so the copy is stored once. The label is part of stored ids: do not rename it.
+/// Returns the id of the operation that stores a message in an account. The id is the same for every attempt
+/// on every node, so the copy is stored once. The label is part of stored ids: do not rename it.
 pub fn local_operation(queue_id: QueueId, account: AccountId) -> OperationId {
     OperationId::derived(&[b"deliver", &queue_id.0, &account.0.to_be_bytes()])
 }

@@ -54,8 +54,7 @@ impl ResolvedRecipient {
         self.accounts.is_empty() && accounts.is_empty() && addresses.len() == self.remote_addresses.len()
     }
 
-    /// Returns the length of the addresses and ORCPT values that this recipient adds to a queue entry, in
-    /// octets.
+    /// Returns how many octets this recipient's addresses and ORCPT values add to a queue entry.
     pub fn queued_octets(&self) -> usize {
         let original = self.original.as_ref().map_or(0, String::len);
         let remote: usize = self.remote_addresses.iter().map(|address| address.to_string().len()).sum();
@@ -127,8 +126,8 @@ pub fn body_key_domain(recipients: &[Recipient]) -> Option<DomainId> {
     })
 }
 
-/// Returns whether the message needs no queue entry: it has a single local recipient with at most one copy, and
-/// no DSN on success is due.
+/// Returns whether the message can skip the queue. This requires a single local recipient that gets at most
+/// one copy and needs no success DSN.
 pub fn can_skip_queue(envelope: &Envelope) -> bool {
     match envelope.recipients.as_slice() {
         [only] => {

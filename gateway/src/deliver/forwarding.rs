@@ -1,5 +1,5 @@
 //! Restricts forwarding to other systems according to the result of the checks. Junk is not forwarded. If the
-//! next server may refuse a message for DMARC, accounts that only forward keep a local copy.
+//! next server might refuse a message because of DMARC, forward-only accounts keep a local copy.
 
 use std::collections::HashSet;
 
@@ -34,9 +34,10 @@ pub struct RestrictedForwards {
 }
 
 impl RestrictedForwards {
-    /// Applies a restriction to `destinations`, the result of resolving `address` or, for a group, its
-    /// members. Accounts that only forward get a local copy. For junk, addresses at other systems are removed
-    /// if another destination remains; otherwise they are marked for the hold.
+    /// Applies a restriction to `destinations`, which are what `address` resolves to. If `address` is a
+    /// group, they are what its members resolve to. Forward-only accounts get a local copy. For junk,
+    /// addresses at other systems are removed if another destination remains. Otherwise these addresses are
+    /// marked to be put on hold.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -79,9 +80,9 @@ impl RestrictedForwards {
         }
     }
 
-    /// Marks the remote recipients of junk that `restrict` did not remove as failed. No DSN is sent, because
-    /// the sender may be forged. The worker then puts the entry on hold, and forwards the message if an
-    /// administrator releases it.
+    /// Sets the state `Failed` for each remote recipient of junk that `restrict` did not remove. No DSN is
+    /// sent, because the sender may be forged. The worker then puts the entry on hold, and forwards the
+    /// message if an administrator releases it.
     pub fn hold(&self, envelope: &mut Envelope) {
         for at in 0..envelope.recipients.len() {
             let recipient = &envelope.recipients[at];
@@ -104,7 +105,7 @@ impl RestrictedForwards {
 }
 
 /// Returns whether [`RestrictedForwards::hold`] has marked the recipient. Such a recipient does not count as
-/// one that receives the message.
+/// receiving the message.
 pub fn is_held(recipient: &Recipient) -> bool {
     recipient.state == RecipientState::Failed
         && recipient.last_failure.as_ref().is_some_and(|failure| failure.text == JUNK_HELD)
@@ -117,7 +118,7 @@ pub fn not_forwarded(address: &SmtpAddress, targets: impl Iterator<Item = String
     step.with("to", targets.join(", ")).with("reason", "judged as junk")
 }
 
-/// Returns the trace step for an account that keeps a copy although it is set to only forward.
+/// Returns the trace step for a forward-only account that keeps a copy anyway.
 pub fn copy_kept(account: String) -> StepBuilder {
     steps::step("copy_kept").with("account", account).with("reason", "DMARC fails at the next server")
 }

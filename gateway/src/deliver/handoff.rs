@@ -1,6 +1,6 @@
-//! Passes new queue entries to the worker of this node, already claimed. This saves the scan for due entries
-//! and the commit that would claim them. If the worker is not running or has fallen behind, entries stay in
-//! the queue unclaimed, and any node may take them.
+//! Passes new queue entries to the worker of this node. The entries are already claimed, so the worker needs
+//! neither a scan to find them nor a commit to claim them. If the worker is not running or has fallen behind,
+//! entries stay in the queue unclaimed, and any node may take them.
 
 use parking_lot::Mutex;
 use sterna_storage::queue::Claim;
@@ -13,8 +13,8 @@ use crate::limits::QUEUE_HANDED_OVER;
 pub(crate) struct Handoff(Mutex<Option<Sender<Claim>>>);
 
 impl Handoff {
-    /// Opens the channel. The caller must process every claim, including those that arrive after it has
-    /// closed the receiver.
+    /// Opens the channel. The caller must process every claim, including claims that arrive after the
+    /// receiver is closed.
     pub(crate) fn open(&self) -> Receiver<Claim> {
         let (sender, receiver) = mpsc::channel(QUEUE_HANDED_OVER);
         *self.0.lock() = Some(sender);

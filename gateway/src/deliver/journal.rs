@@ -65,8 +65,8 @@ impl Journal {
     }
 }
 
-/// Takes the journal out of a message's envelope. Returns a copy for each archive, or several if there are
-/// too many recipients for one.
+/// Takes the journal out of a message's envelope. Returns one copy of the message for each archive. An
+/// archive gets several copies if one copy cannot list all recipients.
 pub async fn take_copies(
     directory: &Directory,
     message: &mut Envelope,

@@ -34,7 +34,7 @@ pub struct LoadedMessage {
     octets: Bytes,
     /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
     summary: Bytes,
-    /// The body of its queue entry, shared by the copies in [`Envelope::body_domain`].
+    /// The body of the message's queue entry, shared by the copies in [`Envelope::body_domain`].
     queued_body: Option<BodyRef>,
     /// Whether the header was edited for a single copy. If so, `octets` includes the envelope's added header.
     is_edited: bool,
@@ -62,8 +62,8 @@ impl LoadedMessage {
     }
 }
 
-/// Body shared by the copies in one domain, written when the first of them needs it. A write error is shared
-/// too, because each further copy would only wait and then fail in the same way.
+/// The body that the copies in one domain share. It is written when the first copy needs it. A write error is
+/// shared too, because each further copy would only wait and then fail in the same way.
 type DomainBody = Arc<OnceCell<Result<StagedBody>>>;
 
 /// The copy for one local recipient.
@@ -90,9 +90,9 @@ impl LocalDelivery {
         Self { bodies, mail, trace }
     }
 
-    /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
-    /// recipients as delivered, and returns the failed ones with their failures; the caller decides when to
-    /// retry. Awaits `message` only if there is a local recipient.
+    /// Delivers a queued message to each recipient at `positions` that is local. Marks successful recipients
+    /// as delivered, and returns the failed recipients with their failures. The caller decides when to retry.
+    /// Awaits `message` only if there is a local recipient.
     pub async fn deliver(
         &self,
         id: QueueId,
@@ -136,7 +136,7 @@ impl LocalDelivery {
         failures
     }
 
-    /// Delivers a message that has no queue entry and a single recipient. There is no retry: after an error
+    /// Delivers a message that has a single recipient and no queue entry. There is no retry: after an error
     /// the message is not accepted.
     pub(super) async fn deliver_unqueued(
         &self,
@@ -154,8 +154,8 @@ impl LocalDelivery {
         Ok(())
     }
 
-    /// Stores the copies for one recipient: one in the default mailbox, or those that the recipient's script
-    /// has filed.
+    /// Stores the message for one recipient: either one copy in the default mailbox, or the copies that the
+    /// recipient's script has filed.
     async fn deliver_copy(
         &self,
         operation: OperationId,
@@ -203,7 +203,7 @@ impl LocalDelivery {
         Ok(())
     }
 
-    /// Stores one copy. No quota is enforced here, so an accepted message may exceed it.
+    /// Stores one copy. No quota is enforced here, so an accepted message may put the account over quota.
     async fn store(
         &self,
         envelope: &Envelope,
@@ -245,8 +245,8 @@ impl LocalDelivery {
     }
 }
 
-/// Returns the default mailbox, which is used unless a script names another, and the reason for the message
-/// trace.
+/// Returns the default mailbox, and the reason that the message trace shows for this choice. The default
+/// mailbox is used unless a script names another mailbox.
 fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'static str) {
     match envelope.is_junk(domain) {
         true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
@@ -270,8 +270,8 @@ async fn edited(
     Ok(LoadedMessage { is_edited: true, ..changed })
 }
 
-/// Returns a copy for each local recipient at these positions, sorted by domain, so that few domains' bodies
-/// are in memory at the same time.
+/// Returns a copy for each local recipient at these positions. The copies are sorted by domain, so that only
+/// a few per-domain bodies are in memory at the same time.
 fn local_copies(
     id: QueueId,
     envelope: &Envelope,

@@ -9,7 +9,7 @@ use super::envelope::{DeliveryTarget, Envelope, Recipient, RecipientState};
 use super::failure::RecipientFailure;
 use crate::smtp::codec::{MailDomain, SmtpAddress};
 
-/// Failure text for a recipient that is redirected to an address that is already a recipient of the message.
+/// Failure text for a redirected recipient if its new address is already a recipient of the message.
 const DUPLICATE: &str = "redirected to an address that is a recipient already";
 
 /// The new destination of redirected mail.

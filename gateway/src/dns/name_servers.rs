@@ -1,5 +1,5 @@
 //! Queries name servers in order, as the system's resolver does (resolv.conf(5)). The next server is queried
-//! only if the previous one does not answer or returns an error.
+//! only if the previous one returns an error or does not answer.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -14,7 +14,7 @@ use super::{DnsConfig, Resolver};
 /// lookups of any type fail.
 type TestRecord = Option<(RecordType, Option<RData>)>;
 
-/// The records, keyed by their name in lower case.
+/// The records, keyed by their lower-case name.
 #[derive(Default)]
 pub(crate) struct TestNames(HashMap<String, Vec<TestRecord>>);
 

@@ -85,8 +85,8 @@ impl ValidatedCache {
     }
 }
 
-/// Returns how long an answer may be cached: the shortest TTL of its records or, for a negative answer, the
-/// zone's negative TTL (RFC 2308 §5).
+/// Returns how long an answer may be cached, which is the shortest TTL of its records. For a negative answer,
+/// returns the zone's negative TTL (RFC 2308 §5).
 pub(super) fn time_to_live(answer: &Message, has_records: bool) -> Duration {
     let seconds = |seconds: u32| Duration::from_secs(seconds.into());
     if has_records {

@@ -55,7 +55,7 @@ pub enum ZoneContent {
     Records(PublishedSet),
     /// The name belongs to another zone.
     OtherZone,
-    /// The name is a CNAME that points to the given target, so it cannot have other records.
+    /// The name is a CNAME, so it cannot have other records. The value is the CNAME's target.
     AliasOf(String),
     /// The name has other records, so it cannot be a CNAME.
     OtherRecords,
@@ -75,8 +75,8 @@ impl PublishedSet {
         self.records.iter().map(value).collect()
     }
 
-    /// Returns the update prerequisites which assert that the set is unchanged since it was read
-    /// (RFC 2136 §2.4).
+    /// Returns the prerequisites for an update (RFC 2136 §2.4). They assert that the set has not changed
+    /// since it was read.
     fn prerequisites(&self) -> Vec<Record> {
         let absent = |kind| condition(&self.name, DNSClass::NONE, kind);
         match (self.records.is_empty(), self.kind) {

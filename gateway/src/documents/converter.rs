@@ -19,7 +19,7 @@ const BUFFER_OCTETS: usize = 16 * 1024;
 pub enum Conversion {
     /// The document's text was extracted.
     Read,
-    /// The document is damaged, encrypted, of an unknown format, or exceeds a limit. Some of its text may
+    /// The document is damaged or encrypted, has an unknown format, or exceeds a limit. Some of its text may
     /// still have been extracted.
     Unreadable,
 }

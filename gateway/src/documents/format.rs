@@ -6,8 +6,8 @@ use memchr::memmem;
 use super::output::{DocumentError, TextOutput, unreadable};
 use super::{office, pdf, rtf};
 
-/// The PDF header must be within this many octets of the start, because some programs write other data in
-/// front of it (ISO 32000-1 Annex H).
+/// Number of leading octets that are searched for the PDF header. Some programs write other data in front of
+/// the header (ISO 32000-1 Annex H).
 const PDF_START_OCTETS: usize = 1024;
 
 /// Writes the text of a document.

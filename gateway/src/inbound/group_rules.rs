@@ -36,8 +36,8 @@ pub(super) async fn may_send_as(
     })
 }
 
-/// Refuses an additional recipient of mail from outside if that recipient or an earlier one is a restricted
-/// group.
+/// Keeps a restricted group alone in its transaction, for mail from other servers. Refuses an additional
+/// recipient if that recipient or an earlier recipient is a restricted group.
 pub(super) fn check_transaction(
     transaction: &Transaction<Admission>,
     candidate: &Admission,
@@ -169,9 +169,9 @@ impl PendingMessage {
         Ok(())
     }
 
-    /// If the message is a bounce that is addressed to the return paths of mailing lists, returns the members
-    /// that those paths identify. Refuses automatic replies to such paths, because the owners of a large list
-    /// would otherwise receive all of them.
+    /// Returns the list members whose mail has bounced, if the message is a bounce to the return paths of
+    /// mailing lists. Each return path identifies one member. Refuses automatic replies to such paths,
+    /// because the owners of a large list would otherwise receive every such reply.
     pub(super) async fn bounced_members(
         &self,
         directory: &Directory,

@@ -17,7 +17,7 @@ use crate::trace::Trace;
 use crate::trace::steps::{self, StepBuilder};
 
 /// What the trace records about a received message. It is collected in advance, because the functions that
-/// accept or refuse a message take ownership of it.
+/// accept or refuse a message take ownership of the message.
 pub(super) struct MessageTrace {
     id: QueueId,
     client: IpAddr,

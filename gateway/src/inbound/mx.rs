@@ -32,8 +32,8 @@ use crate::smtp::driver::{self, ServerContext};
 use crate::smtp::session::{AcceptedRcpt, RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use crate::smtp::{Peer, Policy};
 
-/// Reply to every further recipient, whether it exists or not, once a client has tried too many unknown
-/// recipients.
+/// Reply to a client that has tried too many unknown recipients. Every further recipient gets this reply,
+/// whether it exists or not.
 const TOO_MANY_UNKNOWN: Reply =
     Reply::new(450, EnhancedCode(4, 7, 1), "Too many unknown recipients, try again later");
 const GREYLISTED: Reply = Reply::new(451, EnhancedCode(4, 7, 1), "Greylisted, try again in a minute");
@@ -186,8 +186,8 @@ impl MxPolicy {
         let size = transaction.parameters.size_octets.unwrap_or(0);
         let mut candidate = candidate.clone();
         if let (Role::Mx, Some(notify)) = (self.role, &mut candidate.parameters.notify) {
-            // Ignore NOTIFY=SUCCESS. With a forged sender, anyone could use it to have DSNs with chosen text
-            // sent to third parties.
+            // Ignore NOTIFY=SUCCESS. Otherwise anyone could forge the sender and make this server send
+            // DSNs with arbitrary text to third parties.
             notify.success = false;
         }
         let resolved = match self.is_probing(peer) {
@@ -370,8 +370,8 @@ impl MxPolicy {
     }
 }
 
-/// Returns the domains whose policies apply to a message: the domains of the accounts that receive it or, for
-/// an address that only forwards to other systems, the domain of that address.
+/// Returns the domains whose policies apply to a message. These are the domains of the receiving accounts. If
+/// an address only forwards to other systems, the domain of that address is used.
 fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<DomainId> {
     let mut domains = Vec::new();
     for AcceptedRcpt { admission, .. } in &transaction.recipients {

@@ -27,7 +27,7 @@ const SUSPENDED: Reply = Reply::new(
     "This account has sent spam and cannot send for up to two hours, or until its password changes",
 );
 
-/// Scans submitted mail with the filters for incoming mail. Cheap to clone.
+/// Scans submitted mail with the same filters as incoming mail. Cheap to clone.
 #[derive(Clone)]
 pub struct OutgoingFilter {
     filters: Arc<Filters>,
@@ -68,7 +68,7 @@ impl OutgoingFilter {
         metrics::outgoing_spam();
         // The message is refused in any case, so it does not matter if the counter cannot be updated. Several
         // messages that were scanned at the same time may each reach the limit. That is harmless, because
-        // each of them only puts the account's mail on hold again.
+        // each such message only puts the account's mail on hold again.
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {

@@ -1,5 +1,5 @@
 //! Prevents address harvesting by limiting how many unknown recipients a client may try, across all nodes.
-//! Each recipient that exists is subtracted from the count, so that large senders with some outdated
+//! Each valid recipient lowers the client's count by one, so that large senders with some outdated
 //! addresses never reach the limit.
 
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use crate::net::source_key;
 pub struct ProbingLimit {
     /// Number of unknown recipients at which a client must wait; 0 means no limit.
     limit: u32,
-    /// For each client, the number of unknown recipients minus the number of existing ones.
+    /// For each client, the number of unknown recipients minus the number of valid recipients.
     sources: SharedCounts<IpAddr>,
 }
 
@@ -41,7 +41,7 @@ impl ProbingLimit {
         let count = match is_unknown {
             _ if self.limit == 0 => return false,
             true => self.sources.entry(key),
-            // An existing recipient only lowers an existing count, so most clients need no entry.
+            // A valid recipient never creates an entry, so most clients have none. It only lowers a count.
             false => match self.sources.find(&key) {
                 Some(count) => count,
                 None => return false,
@@ -74,7 +74,7 @@ mod tests {
         for node in &nodes {
             for _ in 0..6 {
                 assert!(!node.record(prober, true));
-                // This sender has as many existing recipients as unknown ones.
+                // This sender has as many valid recipients as unknown ones.
                 node.record(sender, true);
                 node.record(sender, false);
             }

@@ -298,7 +298,7 @@ fn remote_recipients(envelope: &Envelope) -> u32 {
     (0..envelope.recipients.len()).filter(is_remote).count() as u32
 }
 
-/// Returns the reply to an account that may send again after `wait`.
+/// Returns the reply to an account that has reached its sending limit. It may send again after `wait`.
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
     if let Ok(wait) = wait.inspect_err(|error| tracing::warn!(%error, "cannot read the sending limit's end"))
@@ -327,9 +327,10 @@ fn sender_tls(parameters: &MailParameters, message: &[u8]) -> SenderTls {
     }
 }
 
-/// Returns the extensions that the next server must offer: those that the client declared and the message
-/// needs. Some clients declare every extension that this server offers. Without this check, even ASCII
-/// messages would require SMTPUTF8, and servers without it could not receive them (RFC 6531 §3.2).
+/// Returns the extensions that the next server must offer. An extension is required only if the client
+/// declared it and the message needs it. Some clients declare every extension that this server offers.
+/// Without this check, even ASCII messages would require SMTPUTF8, and could not be sent to servers that lack
+/// that extension (RFC 6531 §3.2).
 async fn required_extensions(
     declared: &MailParameters,
     sender: &ReversePath,

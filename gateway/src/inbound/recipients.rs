@@ -152,16 +152,16 @@ impl RecipientResolver {
     }
 
     /// Returns whether the address is postmaster, abuse or mailer-daemon at this server's host name. People
-    /// write to these addresses because the server greets with that name and sends its DSNs from it
-    /// (RFC 5321 §4.5.1, RFC 2142).
+    /// write to these addresses because the host name appears in the server's greeting and in the sender of
+    /// its DSNs (RFC 5321 §4.5.1, RFC 2142).
     fn is_host_role_address(&self, mailbox: &SmtpAddress) -> bool {
         let local = mailbox.local_part();
         let at_host = matches!(mailbox.domain(), MailDomain::Name(name) if *name == self.host);
         at_host && (is_role(local) || local.eq_ignore_ascii_case("mailer-daemon"))
     }
 
-    /// Returns the address that a bare `<postmaster>` stands for. This is the configured postmaster address
-    /// or, if there is none, `postmaster` in the default domain.
+    /// Returns the address that a bare `<postmaster>` stands for. This is the configured postmaster address.
+    /// If none is configured, it is `postmaster` in the default domain.
     async fn postmaster(&self) -> Result<SmtpAddress, Error> {
         let settings = self.directory.settings().await?;
         if let Some(address) = &settings.postmaster {

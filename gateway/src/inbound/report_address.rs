@@ -23,8 +23,8 @@ const SEPARATELY: Reply =
     Reply::new(452, EnhancedCode(4, 5, 3), "The address for reports must be the only recipient");
 
 /// Accepts a domain's report address as a recipient, unless an account or alias uses that address. The report
-/// address must be the only recipient, because a report is parsed instead of delivered, and a single SMTP
-/// reply cannot give the results of both parsing and delivery.
+/// address must be the only recipient. A report is parsed instead of delivered, and a single SMTP reply
+/// cannot give the results of both parsing and delivery.
 pub(super) async fn admit(
     recipients: &RecipientResolver,
     acceptor: &Acceptor,
@@ -64,8 +64,8 @@ pub(super) fn receives(transaction: &Transaction<Admission>) -> bool {
     transaction.recipients.iter().any(is_report)
 }
 
-/// Returns whether the recipient is a report address that [`admit`] has accepted. Only such a recipient
-/// resolves to neither an account nor a remote address.
+/// Returns whether the recipient is a report address that [`admit`] has accepted. Every other recipient
+/// resolves to an account or a remote address.
 fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
     let wanted = &recipient.admission.wanted;
     wanted.accounts.is_empty() && wanted.remote_addresses.is_empty()

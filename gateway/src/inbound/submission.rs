@@ -326,8 +326,9 @@ impl SubmissionPolicy {
 type Encoder = fn(&[u8]) -> Vec<u8>;
 
 /// Returns the encoder that the message needs, if any. Encoding must precede signing, because later changes
-/// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3), unless an
-/// address needs SMTPUTF8 anyway, or another server has already signed the message, as with redirected mail.
+/// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3). The conversion
+/// is skipped if an address needs SMTPUTF8 anyway. It is also skipped if another server has already signed
+/// the message, as with redirected mail.
 fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     let Transaction { sender, recipients, .. } = &incoming.transaction;
     let is_remote = recipients.iter().any(|recipient| recipient.admission.domain.is_none());

@@ -35,7 +35,7 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
 }
 
 /// Returns the id under which a new app password is stored. The id of a restricted password differs from its
-/// [`hash`]. Otherwise a release that does not know restrictions would find the password and accept it
+/// [`hash`]. Otherwise a release without support for restrictions would find the password and accept it
 /// everywhere.
 pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8; 16]> {
     hash(password).map(|hash| if restrictions.is_empty() { hash } else { restricted_id(hash) })
@@ -45,7 +45,7 @@ fn restricted_id(hash: [u8; 16]) -> [u8; 16] {
     *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("a key has 32 octets")
 }
 
-/// Normalizes an app password that a user has typed to the form in which it was first displayed.
+/// Converts a user's input of an app password to the form in which the password was first displayed.
 pub(super) fn as_shown(password: &Secret<String>) -> Option<Secret<String>> {
     hash(password)?;
     let letters = password.expose().chars().filter(|one| !matches!(one, '-' | ' '));
@@ -69,8 +69,8 @@ pub(super) async fn find(
     if let Some(found) = directory.app_password(account.id, id).await? {
         return Ok(Some(found));
     }
-    // A release that does not know restrictions drops them when it renames the account. A password that has
-    // lost its restrictions in this way is not accepted.
+    // A release without support for restrictions drops them when it renames the account. A password that
+    // has lost its restrictions in this way is not accepted.
     let found = directory.app_password(account.id, restricted_id(id)).await?;
     Ok(found.filter(|found| !found.restrictions.is_empty()))
 }

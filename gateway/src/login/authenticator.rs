@@ -34,7 +34,7 @@ use crate::{limits, metrics};
 /// Login settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginConfig {
-    /// Networks in which many users share an address, such as that of a webmail server or load balancer.
+    /// Networks in which many users share one address, for example behind a webmail server or load balancer.
     /// Failures from these networks are counted only per login, not per source.
     pub shared_sources: Vec<Network>,
     /// Memory per password hash, in KiB.
@@ -43,9 +43,9 @@ pub struct LoginConfig {
     pub hash_passes: u32,
     /// Threads for hashing; limited to the number of cores.
     pub hash_threads: usize,
-    /// LDAP directories that check the passwords of accounts that have no password of their own.
+    /// LDAP directories that check passwords. They are used for accounts with no password stored in Sterna.
     pub ldap: Vec<LdapConfig>,
-    /// SQL databases with the password hashes of accounts that have no password of their own.
+    /// SQL databases that hold password hashes. They are used for accounts with no password stored in Sterna.
     pub sql: Vec<SqlConfig>,
     /// Identity providers for logins by token.
     pub identity_providers: Vec<IdentityProviderConfig>,
@@ -121,7 +121,7 @@ struct Shared {
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
-    /// A refusal is delayed until the time since the attempt began is a multiple of this interval.
+    /// A refusal is delayed until the attempt's duration reaches a multiple of this interval.
     refusal_interval: Duration,
 }
 
@@ -327,8 +327,8 @@ impl Authenticator {
         }
     }
 
-    /// Refuses an account that has a second factor or is required to have one, because a mail program cannot
-    /// ask for a code.
+    /// Refuses the login if the account has a second factor or is required to have one. A mail program cannot
+    /// ask the user for a code.
     async fn without_second_factor(&self, account: Arc<Account>) -> Result<Arc<Account>, LoginError> {
         let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
         let is_needed = account.second_factor || domain.is_some_and(|domain| domain.needs_second_factor);
@@ -397,8 +397,8 @@ impl Shared {
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
-            // Unknown logins count under their normalized name. Otherwise a second spelling would get a count
-            // of its own, which would reveal that the account does not exist.
+            // Unknown logins count under their normalized name. Otherwise a second spelling would get its own
+            // count, unlike for an existing account. That would reveal that the account does not exist.
             None => Ok(format!("?{}", self.directory.canonical_login(login).await.map_err(unavailable)?)),
         }
     }

@@ -34,8 +34,8 @@ impl ExternalDirectories {
         ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
     }
 
-    /// Returns whether the password is correct. Returns `None` if the password was not accepted and no hash
-    /// was verified here, as after a failed LDAP bind.
+    /// Returns whether the password is correct. Returns `None` if the password was rejected without any hash
+    /// being verified on this node, as after a failed LDAP bind.
     pub(super) async fn check(
         &self,
         address: &Address,

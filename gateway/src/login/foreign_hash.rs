@@ -57,7 +57,7 @@ pub(super) enum ForeignHash<'a> {
     },
 }
 
-/// Removes a Dovecot prefix such as `{BLF-CRYPT}` from a hash that begins with `$`, since such a hash names
+/// Removes a Dovecot prefix such as `{BLF-CRYPT}` if the rest of the hash begins with `$`. Such a hash names
 /// its own algorithm.
 pub(super) fn without_prefix(hash: &str) -> &str {
     match hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {

@@ -123,7 +123,7 @@ impl IdentityProvider {
         self.0.config.name(&token.claims)
     }
 
-    /// Returns the key with this id. Without an id, returns the provider's key if it has exactly one.
+    /// Returns the key with this id. Without an id, returns a key only if the provider has exactly one.
     async fn key(&self, id: Option<&str>) -> Result<Jwk, TokenError> {
         if let Some((key, is_old)) = self.known_key(id) {
             if is_old {

@@ -148,8 +148,8 @@ impl LdapDirectory {
     }
 }
 
-/// Returns the values of the entry's only attribute. Servers leave out an attribute that the reader may not
-/// read, so a missing attribute does not mean that the password is wrong.
+/// Returns the values of the entry's only attribute. Servers omit an attribute if the search login has no
+/// permission to read it. A missing attribute therefore does not mean that the password is wrong.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
     match hashes.is_empty() {

@@ -40,7 +40,7 @@ pub enum PasswordError {
     /// The password is empty, too long, or contains control characters.
     #[error("a password must have 1 to {} octets and no control characters", limits::PASSWORD_OCTETS)]
     Unusable,
-    /// The password must be checked by an LDAP or SQL server, and none has answered.
+    /// The password must be checked by an LDAP or SQL server, but no server has answered.
     #[error("no LDAP or SQL server has checked the password, try again later")]
     Unchecked,
     /// The configured cost is not valid for argon2.
@@ -74,9 +74,9 @@ fn is_space(character: char) -> bool {
     )
 }
 
-/// Returns whether an imported hash can be verified here, at a cost within
-/// [`limits::PASSWORD_HASH_MEMORY_KIB`] and [`limits::PASSWORD_HASH_PASSES`], or within similar limits for
-/// foreign hashes.
+/// Returns whether an imported hash can be verified here at an acceptable cost. An argon2 hash must stay
+/// within [`limits::PASSWORD_HASH_MEMORY_KIB`] and [`limits::PASSWORD_HASH_PASSES`]. Other kinds of hash have
+/// similar limits.
 pub fn is_usable_hash(hash: &str) -> bool {
     is_own_hash(hash) || ForeignHash::parse(hash).is_some()
 }

@@ -8,7 +8,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::limits;
 
-/// Returns the password in the file, which must contain nothing else except a line ending.
+/// Returns the password in the file. The file must contain only the password and an optional line ending.
 pub(crate) async fn read(path: &Path) -> io::Result<Secret<String>> {
     let file = tokio::fs::File::open(path).await?;
     let (mut text, max) = (String::new(), limits::PASSWORD_OCTETS);

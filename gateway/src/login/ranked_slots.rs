@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
     pub(super) likelihood: Likelihood,
-    /// Number of other recent attempts from the source that did not succeed.
+    /// Number of recent unsuccessful attempts from the source, not counting this attempt.
     pub(super) failures: usize,
 }
 

@@ -27,7 +27,8 @@ struct State {
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
-    /// Hints of verified passwords. Each is stored with the next logins of its account, so it causes no commit.
+    /// Hints of verified passwords. A hint is stored with its account's next logins, so it needs no commit of
+    /// its own.
     hints: HashMap<AccountId, u8>,
     /// The store for logins; set while [`RecentLogins::run`] runs.
     store: Option<MailStore>,

@@ -46,7 +46,7 @@ impl Mechanism {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mechanisms {
     tokens: bool,
-    /// `None` if SCRAM is not offered. Otherwise it contains the connection's `tls-exporter` value, if there
+    /// `None` if SCRAM is not offered. The inner option is the connection's `tls-exporter` value, if there
     /// is one.
     scram: Option<Option<[u8; 32]>>,
 }
@@ -334,14 +334,14 @@ fn token(wanted: Option<String>, pairs: &str) -> Option<Credentials> {
     Some(Credentials { authorization_id: wanted, login, proof: Proof::Token(Secret::new(token.to_owned())) })
 }
 
-/// Returns the octets as a string if they are valid UTF-8, not empty, and contain no NUL.
+/// Returns the octets as a string if they are non-empty, valid UTF-8 without NUL.
 fn text(octets: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(octets).ok()?;
     (!text.is_empty() && !text.contains('\0')).then_some(text)
 }
 
-/// Decodes a client's line without its line ending (RFC 4954 §4, RFC 9051 §6.2.2, RFC 5034 §4): base64, `=`
-/// for an empty initial response, `*` to cancel.
+/// Decodes a client's line without its line ending (RFC 4954 §4, RFC 9051 §6.2.2, RFC 5034 §4). The line is
+/// normally base64. A single `=` is an empty initial response, and `*` cancels the exchange.
 pub fn decode_line(line: &[u8]) -> Result<Vec<u8>, SaslError> {
     match line {
         b"*" => Err(SaslError::Cancelled),

@@ -68,8 +68,9 @@ impl ClientFirst {
         let mut bound = message.as_bytes()[..message.len() - bare.len()].to_vec();
         match (binding, flag) {
             (ChannelBinding::TlsExporter(value), "p=tls-exporter") => bound.extend(value),
-            // `y` means that the client supports a binding but saw none announced. If the server did announce
-            // one, an attacker has removed the announcement, so `y` is refused.
+            // `y` means that the client supports channel binding but believes that the server does not. If
+            // the server did announce channel binding, an attacker has removed the announcement, so `y` is
+            // refused.
             (ChannelBinding::NotOffered, "n" | "y") | (ChannelBinding::NotUsed, "n") => {}
             _ => return None,
         }

@@ -1,5 +1,6 @@
-//! Rate limit for failed logins: per login and source, and per source for all logins together. Ranks the
-//! attempts that it allows. Uses bounded memory. The caller supplies the time.
+//! Rate limit for failed logins. One limit applies to each (login, source) pair, and another to each source
+//! across all logins. The throttle also ranks the attempts that it allows. It uses bounded memory. The caller
+//! supplies the time.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -79,7 +80,7 @@ struct Source {
 pub(super) struct Throttle {
     pairs: ExpiringMap<LoginSourceFailures>,
     sources: ExpiringMap<Source>,
-    /// Login and source pairs with a recent success.
+    /// The (login, source) pairs with a recent success.
     known: ExpiringMap<()>,
     /// For each source, the number of distinct attempts that were wrong or evicted. This number affects only
     /// the rank of further attempts, and never causes a lock.
@@ -99,9 +100,9 @@ impl Throttle {
         }
     }
 
-    /// Decides whether to verify an attempt. For the login, the attempt counts as failed until
-    /// [`Throttle::finish`] reports otherwise. For the source, it counts only after it has failed, since many
-    /// users may log in at the same time from one address.
+    /// Decides whether to verify an attempt. The login's limit counts the attempt as failed until
+    /// [`Throttle::finish`] reports otherwise. The source's limit counts the attempt only after it has
+    /// failed, since many users may log in at the same time from one address.
     pub(super) fn begin(&mut self, attempt: AttemptKeys, now: Instant) -> Decision {
         let known = self.known.live(&attempt.login_source, now).is_some();
         let max = most_failures(known);
@@ -193,8 +194,8 @@ impl Throttle {
         (*self.hints.live(&login, now)? == hint).then_some(login)
     }
 
-    /// Adds the attempt to the counts of its source if `is_counted` is set, and otherwise removes it from
-    /// them.
+    /// Adds the attempt to its source's counts if `is_counted` is set. Otherwise removes the attempt from
+    /// these counts.
     fn count_unsuccessful(&mut self, attempt: AttemptKeys, is_counted: bool, now: Instant) {
         let Some(tried) = self.tried(attempt, now).filter(|tried| tried.is_counted != is_counted) else {
             return;

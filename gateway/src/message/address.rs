@@ -253,8 +253,8 @@ impl Parser<'_> {
     }
 }
 
-/// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. If there is none,
-/// it ends at a comma or semicolon, or else at the end of the input.
+/// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. Without a `>`, the
+/// text ends at a comma or semicolon. If these are missing too, it ends at the end of the input.
 fn angle_length(inner: &[u8], unbalanced: &mut usize) -> usize {
     let mut quoted = false;
     let mut fallback = None;
@@ -307,8 +307,8 @@ fn plain_addr_spec(mut rest: &[u8]) -> (Vec<u8>, Option<usize>) {
 /// Maximum length of an encoded word, in octets. RFC 2047 §2 permits 75; some programs write more.
 const ENCODED_WORD_OCTETS: usize = 300;
 
-/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. Accepts special
-/// characters because some programs write them, although RFC 2047 §5 forbids them in a phrase.
+/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. RFC 2047 §5 forbids
+/// special characters in a phrase, but they are accepted here because some programs write them.
 fn encoded_word(octets: &[u8]) -> Option<usize> {
     let word = octets.get(..octets.len().min(ENCODED_WORD_OCTETS))?.strip_prefix(b"=?")?;
     let charset = memchr::memchr(b'?', word)?;

@@ -41,8 +41,8 @@ pub fn authors(section: &[u8]) -> Authors {
     authors
 }
 
-/// Returns the mailboxes of a field. Text without a domain is returned only if the field contains nothing
-/// else, because it may be part of an unquoted name, as in `Miller, Ann <ann@example.org>`.
+/// Returns the mailboxes of a field. Text without a domain may be part of an unquoted name, as in
+/// `Miller, Ann <ann@example.org>`. Such text is therefore returned only if the field contains nothing else.
 fn mailboxes(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     let mut list = address::parse_all_readings(value);
     list.retain(|entry| entry.host.is_some());

@@ -36,8 +36,8 @@ pub(super) fn declared(charset: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label(charset).filter(|_| !is_unspecified(charset))
 }
 
-/// Returns whether the charset is missing or US-ASCII. Some programs declare US-ASCII whatever charset they
-/// use.
+/// Returns whether the charset is missing or US-ASCII. Some programs declare US-ASCII regardless of the
+/// charset that they use.
 fn is_unspecified(charset: &[u8]) -> bool {
     charset.is_empty() || charset.eq_ignore_ascii_case(b"us-ascii") || charset.eq_ignore_ascii_case(b"ascii")
 }

@@ -36,7 +36,7 @@ impl HeaderChanges {
 }
 
 /// Adds Date and Message-ID if they are missing or invalid, because some servers refuse such mail. Removes
-/// Bcc and Resent-Bcc (RFC 5322 §3.6.3), and an mbox separator (`From …`) in the first line.
+/// Bcc and Resent-Bcc (RFC 5322 §3.6.3). Also removes an mbox separator (`From …`) in the first line.
 pub fn clean_up(message: &[u8], host: &str, now: Timestamp) -> HeaderChanges {
     let section = &message[..header::length(message)];
     let (mut has_date, mut has_id) = (false, false);

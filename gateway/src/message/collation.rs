@@ -4,7 +4,7 @@
 use icu_casemap::CaseMapper;
 use icu_normalizer::DecomposingNormalizerBorrowed;
 
-/// Returns the text in title case and decomposed. The collation compares the octets of this form.
+/// Converts the text to title case and decomposes it. The collation compares the octets of this form.
 pub fn unicode_casemap(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_uppercase();

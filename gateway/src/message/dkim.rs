@@ -62,8 +62,8 @@ pub fn dns_record(domain: &DomainName, key: &DkimKey) -> (String, String) {
     (name, format!("v=DKIM1; k={kind}; p={}", STANDARD.encode(&key.public_key)))
 }
 
-/// Fields that every signature lists one more time than they occur, so that no further field with one of
-/// these names can be added later (RFC 6376 §5.4 and §8.15).
+/// Oversigned fields: every signature lists each name once more than the field occurs. No further field with
+/// such a name can then be added later (RFC 6376 §5.4 and §8.15).
 const SIGNED: [&str; 13] = [
     "From",
     "Reply-To",
@@ -80,8 +80,8 @@ const SIGNED: [&str; 13] = [
     "Content-Disposition",
 ];
 
-/// Fields that are signed only if the message already has one of them, because mailing lists add them to the
-/// messages that they forward.
+/// Fields that mailing lists add to forwarded messages. For that reason they are signed only if the message
+/// already has one of them.
 const LIST_FIELDS: [&str; 7] = [
     "Sender",
     "List-Id",

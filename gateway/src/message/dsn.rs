@@ -35,7 +35,7 @@ impl Action {
 /// A recipient in the report.
 #[derive(Debug, Clone)]
 pub struct ReportedRecipient<'a> {
-    /// The address that delivery was attempted to, in SMTP's form without angle brackets.
+    /// The address to which delivery was attempted, in SMTP's form without angle brackets.
     pub address: &'a str,
     /// The ORCPT parameter as the client sent it, still in xtext: `rfc822;bob@example.org` (RFC 3461 §4.2).
     pub original: Option<&'a str>,
@@ -80,7 +80,7 @@ pub struct Report<'a> {
     pub recipients: &'a [ReportedRecipient<'a>],
     /// How much of the message to return.
     pub returned: Returned<'a>,
-    /// Whether the message was sent with SMTPUTF8, so that the report may use it too.
+    /// Whether the message was sent with SMTPUTF8. If so, the report may use SMTPUTF8 too.
     pub smtputf8: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Rewrites messages that have longer lines than RFC 5322 §2.1.1 permits, because many servers refuse such
+//! Rewrites messages with lines longer than RFC 5322 §2.1.1 permits, because many servers refuse such
 //! messages. It folds header lines and encodes the bodies of parts.
 
 use super::part_encoding;

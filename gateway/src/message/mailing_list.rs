@@ -64,7 +64,7 @@ impl MailingList<'_> {
 
     /// Returns the message without the fields of other lists. If `is_author` is set, the list's address
     /// replaces the author in From. The original author then moves to X-Original-From, and also to Reply-To
-    /// if the message has no such field. Returns `None` if the message can stay unchanged, which keeps its
+    /// if Reply-To is missing. Returns `None` if the message can stay unchanged, which keeps its
     /// signatures valid.
     pub fn adapted(&self, message: &[u8], is_author: bool) -> Option<Vec<u8>> {
         let section = &message[..header::length(message)];

@@ -50,8 +50,8 @@ pub fn parse(value: &[u8]) -> (HeaderText<'_>, Vec<Parameter<'_>>) {
     (first, parameters)
 }
 
-/// Returns the position after the first value if a parameter follows it without a semicolon, as in
-/// `text/html charset=utf-8`.
+/// Detects a missing semicolon between the first value and a parameter, as in `text/html charset=utf-8`.
+/// Returns the position after the first value.
 fn missing_semicolon(value: &[u8]) -> Option<usize> {
     let end = memchr::memchr(b';', value).unwrap_or(value.len());
     let start = value[..end].iter().position(|octet| !octet.is_ascii_whitespace())?;

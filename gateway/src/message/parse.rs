@@ -3,8 +3,8 @@
 //!
 //! - A delimiter of an outer multipart ends inner parts that have no closing delimiter.
 //! - A multipart without a usable boundary or without any delimiter becomes `text/plain`.
-//! - An attached message in base64 or quoted-printable, and parts nested deeper than [`limits::MIME_DEPTH`],
-//!   become `application/octet-stream`.
+//! - An attached message in base64 or quoted-printable becomes `application/octet-stream`. So do parts nested
+//!   deeper than [`limits::MIME_DEPTH`].
 //! - After [`limits::MIME_PARTS`] parts, the rest stays in the body of its parent.
 
 use std::borrow::Cow;
@@ -75,14 +75,14 @@ struct Parser<'a> {
     parts: Vec<Part<'a>>,
     open: Vec<OpenPart<'a>>,
     delimiters: memmem::Finder<'static>,
-    /// The last position up to which line ends were counted, and their number. Counting only moves forward
-    /// from here.
+    /// The position up to which line ends have been counted, and the number of line ends. Counting only moves
+    /// forward from this position.
     counted: (usize, u64),
 }
 
 impl<'a> Parser<'a> {
-    /// Opens the part at `position`; if it is an attached message, also the message inside. Returns the start
-    /// of the innermost body.
+    /// Opens the part at `position`. If the part is an attached message, also opens the message inside it.
+    /// Returns the start of the innermost body.
     fn begin(
         &mut self,
         position: usize,
@@ -118,8 +118,8 @@ impl<'a> Parser<'a> {
         end
     }
 
-    /// Returns the end of the header that begins at `start`: after its empty line, or at a delimiter that
-    /// cuts it off.
+    /// Returns the end of the header that begins at `start`. The header ends after its empty line, or earlier
+    /// if a delimiter cuts it off.
     fn header_end(&self, start: usize) -> usize {
         let mut line = start;
         loop {

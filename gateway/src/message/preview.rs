@@ -9,8 +9,8 @@ use super::{charset, html_entity};
 use crate::limits;
 
 /// Returns at most [`limits::PREVIEW_CHARACTERS`] characters of the first plain text part that is not blank.
-/// If there is no such part, uses the first HTML part that is not blank, or else returns an empty string.
-/// Ignores attachments, and quoted lines in plain text.
+/// If there is no such part, uses the first HTML part that is not blank. If there is neither, returns an
+/// empty string. Ignores attachments. In plain text, also ignores quoted lines.
 pub(super) fn from_message(structure: &Structure<'_>, message: &[u8]) -> String {
     let is_shown = |part: &&Part<'_>| part.kind == Kind::Text && !part.is_attachment();
     let is_html = |part: &&Part<'_>| part.is_type("text", "html");

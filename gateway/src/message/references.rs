@@ -45,8 +45,8 @@ fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
 }
 
 /// Returns the identifiers of the messages that this message replies to, oldest first, separated by spaces.
-/// They come from References, or else from the first identifier in In-Reply-To. A long list is reduced to its
-/// first identifier and its last ones.
+/// They come from References, or else from the first identifier in In-Reply-To. If the list is too long, the
+/// first identifier and the end of the list are kept.
 pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
     let mut ids: Vec<String> = header::fields(section)
         .find(|field| field.is("References"))

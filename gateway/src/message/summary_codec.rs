@@ -103,7 +103,7 @@ fn read_address<'a>(reader: &mut Reader<'a>) -> Option<HeaderAddress<'a>> {
     Some(HeaderAddress { name, route, mailbox, host })
 }
 
-/// Writes one octet of flags that say which of the texts are present, followed by the texts that are present.
+/// Writes one octet of flags that marks which texts are present. Then writes those texts.
 fn put_texts(out: &mut Vec<u8>, texts: &[&Option<HeaderText<'_>>]) {
     out.push(texts.iter().enumerate().fold(0, |mask, (bit, text)| mask | u8::from(text.is_some()) << bit));
     texts.iter().filter_map(|text| text.as_deref()).for_each(|text| put_octets(out, text));

@@ -140,8 +140,8 @@ fn flush_base64(bits: &mut u32, digits: &mut u8, out: &mut Vec<u8>) {
     (*bits, *digits) = (0, 0);
 }
 
-/// Maximum number of white space octets that the decoder holds back while it does not know yet whether they
-/// are at the end of a line.
+/// Maximum number of white space octets that the decoder holds back. White space is held back until the
+/// decoder knows whether it is at the end of a line.
 const HELD_OCTETS: usize = 1000;
 
 #[derive(Debug, Clone, Default)]

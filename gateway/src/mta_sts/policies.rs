@@ -31,7 +31,8 @@ pub struct StsPolicies {
 }
 
 impl StsPolicies {
-    /// `tls` is used for connections both to policy hosts and to mail hosts. `port` is 443 except in tests.
+    /// Creates the policy lookup. `tls` is used for connections to both policy hosts and mail hosts. `port`
+    /// is 443 except in tests.
     pub fn new(resolver: Resolver, store: PolicyCache, tls: VerifiedTls, port: u16) -> Self {
         let current = AsyncCache::builder()
             .max_capacity(limits::STS_DOMAINS)

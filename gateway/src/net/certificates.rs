@@ -88,8 +88,8 @@ pub fn is_valid_for(key: &CertifiedKey, name: &str) -> bool {
     ParsedCertificate::try_from(leaf).is_ok_and(|leaf| verify_server_name(&leaf, &name).is_ok())
 }
 
-/// Returns the certificate that the server presents for a host name: the first certificate that is valid for
-/// the name, or else the default certificate.
+/// Returns the certificate that the server presents for a host name. This is the first certificate that is
+/// valid for the name. If none is valid, it is the default certificate.
 pub fn presented_for<'k>(keys: &'k [Arc<CertifiedKey>], name: Option<&str>) -> Option<&'k Arc<CertifiedKey>> {
     keys.iter().find(|key| name.is_some_and(|name| is_valid_for(key, name))).or_else(|| keys.first())
 }

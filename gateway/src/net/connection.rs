@@ -74,7 +74,7 @@ impl Connection {
         })
     }
 
-    /// Sets the reply, with its line ending, that the client gets if the connection is evicted.
+    /// Sets the reply that the client gets if the connection is evicted. The reply includes its line ending.
     pub(super) fn with_busy_reply(self, busy_reply: &'static [u8]) -> Self {
         Self { busy_reply, ..self }
     }

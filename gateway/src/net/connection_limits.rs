@@ -5,8 +5,8 @@
 //! After a login, a connection counts towards the limit of its account instead of the limit of its source, so
 //! that everyone in an office can share one address.
 //!
-//! When the total limit is reached, a new connection evicts an idle connection of the network with the most
-//! connections, so that no client can lock others out of the port.
+//! When the total limit is reached, a new connection evicts an idle one from the busiest network, which is
+//! the network with the most connections. No client can therefore lock others out of the port.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -33,8 +33,8 @@ struct Inner {
     per_source: usize,
     /// Networks in which many clients share an address: `per_source` does not apply there.
     shared_sources: Arc<[Network]>,
-    /// Whether a new connection from a source that is at its limit evicts an idle connection of that source,
-    /// instead of being refused.
+    /// What happens to a new connection if its source is at the limit. If `true`, it evicts an idle
+    /// connection of that source. If `false`, it is refused.
     replaces_in_source: bool,
     held: Mutex<Held>,
     whole: Option<ConnectionLimits>,
@@ -52,8 +52,8 @@ struct Held {
     /// Idle connections of the busiest networks, as found by the last search through all connections. The
     /// last element is evicted next.
     evictable: Vec<u64>,
-    /// When `evictable` has no connection to evict for a new client, the client is refused. This field is the
-    /// number of such refusals that remain before the next search for idle connections.
+    /// Number of clients that may still be refused before the next search for idle connections. A new client
+    /// is refused if `evictable` has no connection that it could evict.
     uses: usize,
 }
 
@@ -136,7 +136,7 @@ impl Held {
         evicted
     }
 
-    /// Returns whether the next evictable connection belongs to a busier network than that of `peer`.
+    /// Returns whether the next evictable connection's network is busier than the network of `peer`.
     fn has_evictable(&mut self, peer: IpAddr) -> bool {
         while let Some(number) = self.evictable.last() {
             match self.connections.get(number).filter(|one| !one.eviction.is_protected()) {
@@ -202,8 +202,8 @@ impl ConnectionLimits {
         })
     }
 
-    /// Returns new limits with the same values, except that clients in these networks are not limited per
-    /// source, because many of them share an address.
+    /// Returns new limits with the same values, but without a per-source limit for these networks. Many
+    /// clients in these networks share an address.
     pub fn with_shared_sources(&self, networks: Arc<[Network]>) -> Self {
         Self::from_inner(Inner { shared_sources: networks, ..self.inner.without_connections() })
     }
@@ -214,8 +214,8 @@ impl ConnectionLimits {
         Self::from_inner(Inner { whole: Some(whole.clone()), ..self.inner.without_connections() })
     }
 
-    /// Returns new limits with the same values, except that a new connection from a source at its limit
-    /// evicts that source's oldest idle connection.
+    /// Returns new limits with the same values. Under the new limits, if a source is at its limit, a new
+    /// connection evicts that source's oldest idle connection.
     pub fn replacing_in_source(&self) -> Self {
         Self::from_inner(Inner { replaces_in_source: true, ..self.inner.without_connections() })
     }
@@ -356,7 +356,7 @@ mod tests {
         );
         drop(first);
         let _fourth =
-            other.acquire(ip("192.0.2.2")).expect("the limit and the shared total have a free connection");
+            other.acquire(ip("192.0.2.2")).expect("neither the limit nor the shared total is reached");
         assert_eq!((one.open_connections(), other.open_connections(), whole.open_connections()), (1, 2, 3));
     }
 
@@ -379,7 +379,7 @@ mod tests {
             |account| permits.acquire(office).filter(|one| one.count_for_account(AccountId(account)));
         let many: Vec<_> = (0..50).map(|account| log_in(account).expect("counts for its account")).collect();
         let mut of_one: Vec<_> = (0..200).map_while(|_| log_in(99)).collect();
-        assert_eq!(of_one.len(), ACCOUNT_CONNECTIONS + 4, "plus four fifths of the source's limit");
+        assert_eq!(of_one.len(), ACCOUNT_CONNECTIONS + 4, "account limit plus 4/5 of source limit");
         let other = log_in(1).expect("the last permit is reserved for other accounts");
         drop(of_one.remove(0));
         of_one.push(log_in(99).expect("a permit was released"));

@@ -25,8 +25,8 @@ struct Inner {
     period: Mutex<Option<(Instant, Instant)>>,
 }
 
-/// A session's own random time in the first half of the grace period. The time stays the same no matter how
-/// often the session waits for it.
+/// The time at which an idle session closes during shutdown. It is drawn at random from the first half of the
+/// grace period, and stays the same no matter how often the session waits for it.
 #[derive(Debug, Clone, Copy)]
 pub struct ShutdownSlot(f32);
 
@@ -54,8 +54,8 @@ impl Drain {
         self.inner.started.cancelled().await;
     }
 
-    /// Waits for the session's own time in the grace period, so that clients of idle sessions do not all
-    /// reconnect at once.
+    /// Waits for the session's [`ShutdownSlot`]. The slots are spread out so that clients of idle sessions do
+    /// not all reconnect at once.
     pub async fn wait_for_slot(&self, turn: ShutdownSlot) {
         self.started().await;
         if let Some(moment) = self.moment(turn) {

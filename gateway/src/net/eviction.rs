@@ -1,4 +1,4 @@
-//! Lets a listener that has reached its connection limit close an idle connection to make room for a new one.
+//! Connection eviction. At its connection limit, a listener closes an idle connection to admit a new one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

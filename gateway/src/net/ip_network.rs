@@ -73,8 +73,8 @@ impl<'de> Deserialize<'de> for Network {
 /// factor by which the per-source limit is multiplied for a network of that size.
 const CUSTOMER_NETWORKS: [(u8, usize); 3] = [(64, 1), (56, 4), (48, 8)];
 
-/// Returns the networks for which connections and failures of this address are counted. Each comes with the
-/// factor by which the limit per source is multiplied for it.
+/// Returns the networks for which connections and failures of this address are counted. Each network comes
+/// with a factor. The limit for that network is the limit per source times the factor.
 pub fn source_networks(address: IpAddr) -> impl Iterator<Item = (Network, usize)> {
     let address = address.to_canonical();
     let networks = if address.is_ipv4() { &[(32, 1)][..] } else { &CUSTOMER_NETWORKS[..] };
@@ -83,8 +83,8 @@ pub fn source_networks(address: IpAddr) -> impl Iterator<Item = (Network, usize)
     })
 }
 
-/// Returns the key for limits per source: the IPv4 address, or the IPv6 /64, the smallest network that
-/// providers usually assign to a customer.
+/// Returns the key for limits per source: the IPv4 address, or the IPv6 /64. A /64 is the smallest network
+/// that providers usually assign to a customer.
 pub fn source_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         address @ IpAddr::V4(_) => address,
@@ -92,8 +92,7 @@ pub fn source_key(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Returns the key that groups the addresses of a sender that uses several neighbouring addresses: the IPv4
-/// /24, or the IPv6 /64.
+/// Returns the IPv4 /24 or the IPv6 /64. This key groups the neighbouring addresses that one sender may use.
 pub fn neighbourhood_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         address @ IpAddr::V4(_) => prefix_of(address, 24),

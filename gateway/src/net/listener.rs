@@ -179,7 +179,7 @@ impl Admission {
     }
 }
 
-/// Returns whether accept failed because of this one connection, and not because of the listener.
+/// Returns whether `accept` failed because of this one connection, and not because of the listener.
 fn is_of_the_connection(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)

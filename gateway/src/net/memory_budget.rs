@@ -1,10 +1,12 @@
 //! Memory budget for message data of all sessions. It only counts octets and allocates nothing.
 //!
 //! Reservations are granted in FIFO order, so that small ones cannot starve a large one. After a timeout the
-//! caller gets an error, and its client a temporary failure. The part of a reservation above 1 MiB counts as
-//! large, and all large parts together may use three quarters of the budget. The rest stays available for
-//! small reservations, even while large ones are held or waiting. One client may use a quarter of the memory
-//! for large parts, or hold a single reservation of any size.
+//! caller gets an error, and its client gets a temporary failure.
+//!
+//! The part of a reservation above 1 MiB counts as large. All large parts together may use at most three
+//! quarters of the budget. The rest stays available for small reservations, even while large ones are held or
+//! waiting. One client may use at most a quarter of the memory that is allowed for large parts. As an
+//! exception, a single reservation may exceed this share.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -37,7 +39,7 @@ pub struct MemoryBudget {
     shared_sources: Arc<[Network]>,
 }
 
-/// The budget had no free memory before the timeout, or the request exceeds what it can ever grant.
+/// Either no memory became free before the timeout, or the request exceeds the largest possible reservation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the memory budget of all sessions is exhausted (limits.session_octets)")]
 pub struct Exhausted;
@@ -111,8 +113,8 @@ impl MemoryBudget {
         self.total_units.min(self.large_units + SMALL_UNITS) * UNIT_OCTETS
     }
 
-    /// Reserves `octets` for an optional use such as read-ahead. Returns `None` instead of waiting, or if
-    /// less than half of the budget would remain free.
+    /// Reserves `octets` for an optional use such as read-ahead. Never waits. Returns `None` if the memory is
+    /// not available at once, or if less than half of the budget would remain free.
     pub fn try_reserve_optional(&self, octets: usize) -> Option<Reservation> {
         let units = octets.div_ceil(UNIT_OCTETS);
         let large = take_now(&self.large, units.saturating_sub(SMALL_UNITS))?;

@@ -1,4 +1,4 @@
-//! Server-side TLS configuration for all protocols: certificates selected by SNI, and loaded again when their
+//! Server-side TLS configuration for all protocols. Certificates are selected by SNI, and reloaded when their
 //! files change. Supports TLS 1.2 and 1.3. The cryptography provider, aws-lc-rs, is always passed explicitly;
 //! rustls' process-wide default is not used.
 
@@ -87,7 +87,7 @@ impl ServerTls {
     }
 
     /// Loads the files that have changed since the last call, and returns them. If a pair of files is not
-    /// valid, its current certificate stays in use. Reads files, which may block.
+    /// valid, its current certificate stays in use. This call may block on file I/O.
     pub fn refresh(&self) -> Vec<LoadedFiles> {
         let (provider, mut sources) = (crypto_provider(), self.sources.lock());
         let refresh = |pair: &mut WatchedPair| Some((pair.files.clone(), pair.refresh(&provider)?));

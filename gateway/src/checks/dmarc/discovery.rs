@@ -55,7 +55,8 @@ async fn walk(resolver: &Resolver, domain: &str) -> Result<Walk, LookupError> {
     Ok(found)
 }
 
-/// Returns the DMARC record at a domain. Returns `None` if there is none, an invalid one, or more than one.
+/// Returns the DMARC record at a domain. Returns `None` if the record is missing or invalid, or if the domain
+/// has several records.
 async fn record_at(resolver: &Resolver, domain: &str) -> Result<Option<Record>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));

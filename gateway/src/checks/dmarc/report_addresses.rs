@@ -18,9 +18,9 @@ pub struct ReportTarget {
     pub addresses: Vec<(SmtpAddress, usize)>,
 }
 
-/// Looks up the addresses for reports about `domain`, which must publish its own DMARC record. Omits
-/// addresses in other organizations that have not agreed to receive the reports, because anyone can put any
-/// address into a record.
+/// Looks up the addresses for reports about `domain`, which must publish its own DMARC record. Anyone can put
+/// any address into a record. An address in another organization is therefore omitted unless that
+/// organization has agreed to receive the reports.
 pub async fn report_target(resolver: &Resolver, domain: &str) -> Result<Option<ReportTarget>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));

@@ -41,7 +41,7 @@ pub struct ArcChain {
     pub result: ArcResult,
     /// The domain that sealed last; empty without a chain.
     pub sealer: String,
-    /// The results that the last sealer recorded, which are the text after the instance tag in its
+    /// The results that the last sealer recorded. This is the text after the instance tag in that sealer's
     /// ARC-Authentication-Results field.
     pub sealed_results: String,
 }

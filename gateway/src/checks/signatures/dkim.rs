@@ -83,8 +83,8 @@ fn parse(field: &[u8], now: Timestamp) -> Result<Signature, SignatureResult> {
     }
 }
 
-/// Checks the signer's identity (the `i` tag). Its domain must be the signing domain or, unless the key
-/// forbids subdomains, a subdomain of the signing domain (RFC 6376 §3.5).
+/// Checks the signer's identity (the `i` tag). Its domain must be the signing domain. A subdomain of the
+/// signing domain is also accepted, unless the key forbids subdomains (RFC 6376 §3.5).
 fn check_identity(signature: &Signature, key: PublicKey) -> Result<PublicKey, SignatureResult> {
     let Some(identity) = signature.tags.compact("i") else { return Ok(key) };
     let domain = identity.rsplit_once('@').map_or("", |(_, domain)| domain).to_ascii_lowercase();

@@ -95,7 +95,7 @@ impl<'a> SignedMessage<'a> {
             let mut body = self.body;
             if form == Canonicalization::Relaxed {
                 // The library removes empty lines at the end of the body, but not lines that contain only
-                // white space. RFC 6376 §3.4.4 requires both to be removed.
+                // white space. RFC 6376 §3.4.4 requires the removal of both kinds of line.
                 let is_space = |octet: &u8| matches!(octet, b' ' | b'\t' | b'\r' | b'\n');
                 let end = body.iter().rposition(|octet| !is_space(octet)).map_or(0, |last| last + 1);
                 body = &body[..end];

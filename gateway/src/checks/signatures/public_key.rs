@@ -1,4 +1,4 @@
-//! Fetches from DNS the public keys that verify signatures (RFC 6376 §3.6.1).
+//! Fetches public keys from DNS, for signature verification (RFC 6376 §3.6.1).
 
 use mail_auth::common::crypto::Algorithm;
 use mail_auth::common::parse::TxtRecordParser;

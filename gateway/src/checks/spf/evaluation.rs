@@ -64,7 +64,7 @@ pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResu
     let is_name = domain.contains('.')
         && domain.len() <= 253
         && domain.split('.').all(|label| (1..=63).contains(&label.len()));
-    // A name without a top-level domain, or an address literal, cannot be looked up (RFC 7208 §4.3).
+    // Address literals and names without a top-level domain cannot be looked up (RFC 7208 §4.3).
     if !is_name || domain.starts_with('[') {
         return SpfResult::None;
     }

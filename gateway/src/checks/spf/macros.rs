@@ -34,7 +34,7 @@ pub(super) struct Values<'a> {
 
 impl MacroString {
     /// Parses text that may contain macros. Returns `None` on a syntax error. The letters `c`, `r` and `t`
-    /// are errors, because they are allowed only in explanations, and this server never fetches explanations.
+    /// count as syntax errors. They are allowed only in explanations, which this server never fetches.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (mut parts, mut rest) = (Vec::new(), text);
         while let Some(percent) = rest.find('%') {

@@ -55,7 +55,8 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Sends a stage to the milter, and returns the milter's response. `facts` are sent as milter macros.
+    /// Sends one stage of the SMTP session to the milter, and returns the milter's response. `facts` are
+    /// sent as milter macros.
     pub(super) async fn tell(
         &mut self,
         stage: Stage,

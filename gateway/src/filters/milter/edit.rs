@@ -73,7 +73,8 @@ impl MessageEdits {
         }
     }
 
-    /// Formats a header field. No octets in `value` can end the field or the header section early.
+    /// Formats a header field. Whatever `value` contains, it cannot end the field or the header section
+    /// early.
     fn field<'m>(&self, name: &'m [u8], value: &[u8]) -> Piece<'m> {
         let mut text = [name, b":"].concat();
         if !self.keeps_space {

@@ -1,5 +1,6 @@
-//! Runs all milters for one SMTP connection. Each milter is sent the client, the envelope and the message, in
-//! the configured order, and sees the changes that earlier milters have made to the message.
+//! Runs all milters for one SMTP connection. Each milter receives the client's details, the envelope and the
+//! message. Milters run in the configured order, and each one sees the changes that earlier milters have made
+//! to the message.
 
 use std::io;
 use std::net::SocketAddr;
@@ -50,7 +51,7 @@ pub struct MilterClient<'c> {
 pub struct MilterSession {
     milters: Milters,
     links: Vec<Link>,
-    /// The client's HELO name, whether it uses TLS, and its account, as last sent to the milters.
+    /// The client details last sent to the milters: HELO name, whether TLS is in use, and account.
     greeting: Option<(String, bool, Option<String>)>,
 }
 
@@ -295,15 +296,15 @@ impl Milter {
     }
 
     /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message is
-    /// not a decision, because the breaker must also open for a milter that fails only on the content.
+    /// not a decision. Otherwise the breaker would never open for a milter that fails only on the content.
     fn note_decision(&self, response: &Response) {
         if matches!(response, Response::Accept | Response::Discard | Response::Refuse(_)) {
             self.breaker.succeeded();
         }
     }
 
-    /// Records a failure. Depending on the `unavailable` setting, mail is then accepted without this milter
-    /// or deferred.
+    /// Records a failure. Depending on the `unavailable` setting, mail is then either deferred or accepted
+    /// without this milter.
     fn failed(&self, link: &mut Link, error: &io::Error) -> Result<(), Reply> {
         *link = Link::Closed;
         tracing::warn!(milter = %self.address, %error, "milter has failed");
@@ -406,7 +407,7 @@ mod tests {
         session.message("id", &mut b"Subject: x\r\n\r\nHello.\r\n".to_vec(), &mut memory).await
     }
 
-    /// Opens a milter's circuit breaker, and returns its state after the message that tests the milter.
+    /// Opens a milter's circuit breaker, tests the milter with a message, and returns the breaker's state.
     async fn permit_after(stage: u8, answer: u8) -> Permit {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = FilterAddress::Tcp(listener.local_addr().expect("bound").to_string());

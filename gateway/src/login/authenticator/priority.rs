@@ -23,7 +23,8 @@ impl Shared {
         if !self.passwords.is_contended() {
             return CheckPriority::Low(rank);
         }
-        // The throttle knows only this node's logins since it started. The history covers all nodes.
+        // The throttle knows only the logins on this node since the node started. The history covers all
+        // nodes.
         let history = match &claim.account {
             Some(account) => self.recent_logins.stored(account.id).await,
             None => LoginHistory::default(),
@@ -124,7 +125,7 @@ mod tests {
         let cluster = Cluster::new().await;
         assert!(
             cluster.log_in(true).await.is_some_and(|hint| hint != 0),
-            "0 would match without being stored"
+            "the hint must not be 0, which matches even if no hint is stored"
         );
         let node = cluster.node(true).await;
         assert!(is_favoured(&node, "ann", "right").await);

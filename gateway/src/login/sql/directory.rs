@@ -21,7 +21,7 @@ use crate::outbound::tls;
 /// An SQL database in use, created from an [`SqlConfig`].
 pub(in crate::login) struct SqlDirectory {
     config: SqlConfig,
-    /// The TLS settings, once for the PostgreSQL library and once for the MySQL library; `None` without TLS.
+    /// The TLS settings for the PostgreSQL library and for the MySQL library; `None` without TLS.
     tls: Option<(Arc<ClientConfig>, SslOpts)>,
     /// One permit for each connection in use.
     permits: Semaphore,

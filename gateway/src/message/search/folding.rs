@@ -34,7 +34,7 @@ pub(super) fn fold_into(text: &str, out: &mut String) {
 }
 
 impl Folding {
-    /// Adds a piece of text, and appends to `out` the folded text that further input cannot change.
+    /// Adds a piece of text. Folded text is appended to `out` as soon as further input cannot change it.
     pub(super) fn push(&mut self, text: &str, out: &mut String) {
         if text.is_ascii() {
             self.push_ascii(text);
@@ -113,8 +113,8 @@ impl Folding {
     }
 }
 
-/// Returns true only for characters that never combine with the preceding one. The function need not
-/// recognize all such characters, as long as it recognizes some in every ordinary text.
+/// Returns true only for characters that never combine with the preceding one. The function may miss
+/// some such characters, as long as it returns true for a few characters in every ordinary text.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,

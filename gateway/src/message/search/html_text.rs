@@ -11,7 +11,7 @@ const INLINE: [&str; 30] = [
     "kbd", "mark", "q", "s", "samp", "small", "span", "strike", "strong", "sub", "sup", "tt", "u", "var",
     "wbr",
 ];
-/// Number of octets, starting at `<`, that are enough to recognize a tag: `</`, the longest name in `HIDDEN`
+/// Number of octets needed to recognize a tag, counted from `<`. It covers `</`, the longest name in `HIDDEN`
 /// or `INLINE`, and one more character.
 const TAG_OCTETS: usize = 12;
 
@@ -114,7 +114,7 @@ impl HtmlText {
     fn begin_tag(&mut self, rest: &str, shown: &mut impl FnMut(&str)) -> usize {
         if rest.starts_with("<!--") {
             self.state = State::Comment;
-            // Consume only `<!`, because the dashes may also belong to the end: `<!-->` is a whole comment.
+            // Consume only `<!`, because the dashes may also be part of `-->`: `<!-->` is a whole comment.
             return 2;
         }
         let is_end = rest.starts_with("</");

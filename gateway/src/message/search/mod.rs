@@ -26,8 +26,8 @@ pub use needle::{Needle, push_address};
 pub use part_text::{PartText, Region, RegionKind, regions};
 pub use text_needle::{TextMatch, TextNeedle};
 
-/// Version of the searchable text. Raise it with every change that makes a message's text differ: index data
-/// of other versions is then ignored and rebuilt.
+/// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
+/// Index data of other versions is then ignored and rebuilt.
 pub const TEXT_VERSION: u8 = 2;
 /// Text versions that are still searched while the index is rebuilt. Version 1 differs only in that it lacks
 /// the text of documents.

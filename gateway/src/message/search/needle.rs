@@ -1,5 +1,5 @@
-//! Searches single header fields: finds substrings, ignoring case and the difference between composed and
-//! decomposed characters, after decoding encoded words.
+//! Finds substrings in individual header fields. Encoded words are decoded first. The comparison ignores
+//! case, and treats composed and decomposed characters as equal.
 
 use std::borrow::Cow;
 
@@ -83,8 +83,8 @@ impl Needle {
         self.is_in(&encoded_word::decode(value))
     }
 
-    /// Returns whether the header section has a field with that name and the needle in its value. With an
-    /// empty needle it is enough that the field exists.
+    /// Returns whether any field with that name contains the needle in its value. With an empty needle it is
+    /// enough that the field exists.
     pub fn is_in_field(&self, section: &[u8], name: &str) -> bool {
         header::fields(section).filter(|field| field.is(name)).any(|field| self.is_in_value(&field.text()))
     }

@@ -35,7 +35,8 @@ pub enum RegionKind {
     Text,
 }
 
-/// Returns whether the part's body is searched: text, and reports such as `message/delivery-status`.
+/// Returns whether the part's body is searched. Text parts are searched, and so are reports such as
+/// `message/delivery-status`.
 fn is_searched(part: &Part<'_>) -> bool {
     part.kind == Kind::Text || part.kind == Kind::Leaf && part.media_type.eq_ignore_ascii_case(b"message")
 }

@@ -145,7 +145,7 @@ async fn log_in(authenticator: &Authenticator, login: &str, token: &str) -> Resu
     authenticator.verify_token(login, &Secret::new(token.to_owned())).await.map(drop)
 }
 
-/// Returns provider responses that are usable neither as token information nor as keys.
+/// Returns provider responses that are invalid both as token information and as keys.
 fn nonsense() -> Vec<Answer> {
     let valid = json!({"active": true, "client_id": "mail", "email": "ann@a.example"}).to_string();
     let long = valid.clone() + &" ".repeat(limits::IDENTITY_PROVIDER_OCTETS);
