@@ -1,4 +1,4 @@
-# Webmail (Roundcube), calendars and contacts (Radicale) beside the server of compose.yaml. docs/webmail.md explains it.
+# Adds webmail (Roundcube), and calendars and contacts (Radicale), to compose.yaml. See docs/webmail.md.
 #
 #   echo HOST_NAME=mail.example.org > .env      # the name in the server's certificate
 #   docker compose --file compose.yaml --file compose-webmail.yaml up --detach

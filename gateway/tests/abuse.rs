@@ -38,8 +38,8 @@ async fn forwarded_message_is_refused_on_return() {
     let returned = "Delivered-To: OUT@a.example\r\nSubject: x\r\n\r\nhello";
     let reply = client.mail("s@far.example", &["out@a.example"], returned).await;
     assert!(reply.starts_with("554 5.4.6"), "{reply}");
-    // Other recipients still get the message. That includes an account named in Delivered-To, if it does not
-    // forward its mail.
+    // Other recipients still get the message. Even an account named in Delivered-To gets it, provided that
+    // the account does not forward its mail.
     let returned = format!("Delivered-To: bob@a.example\r\n{returned}");
     let reply = client.mail("s@far.example", &["out@a.example", "bob@a.example"], &returned).await;
     assert!(reply.starts_with("250"), "{reply}");

@@ -533,8 +533,8 @@ async fn sender_receives_report_for_missing_message() {
     };
     put(remote_recipient(), Timestamp::from_secs(0)).await;
     until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    // A missing body is not the recipient's fault, so the delivery of a recently queued message is retried
-    // and does not fail at once.
+    // A missing body is not the recipient's fault. If the message was queued recently, its delivery is
+    // retried instead of failing at once.
     let bob = DeliveryTarget::Local { account: house.bob.id, domain: house.bob.domain };
     let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, Timestamp::now());
     put(bob, Timestamp::now()).await;
@@ -543,8 +543,8 @@ async fn sender_receives_report_for_missing_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// The accepted recipients must be stored first. Otherwise a node that takes over the entry while the report
-/// is being created would send the message again.
+/// The accepted recipients must be stored first. Another node may take over the entry while the report is
+/// being created, and must not send the message again.
 #[tokio::test]
 async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
@@ -582,7 +582,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
         let envelope = Envelope::decode(&listed[0].entry.payload).expect("ours");
         listed[0].claimed && envelope.recipients.iter().all(Recipient::is_final)
     };
-    // This timeout is shorter than the time after which the report fails for lack of memory.
+    // This timeout expires before the report gives up waiting for memory.
     tokio::time::timeout(TIMEOUT / 4, until(is_stored)).await.expect("stored while the report waits");
     assert_eq!(house.in_inbox().await, 0);
     drop(held);

@@ -21,8 +21,8 @@ image:
 # The pods. Each serves all protocols.
 nodes:
   count: 3
-  # Number of nodes that store the metadata and vote: 1, 3 or 5. Default: 3, or 1 with fewer than three nodes. Reduce it
-  # before you reduce count.
+  # Number of nodes that store the metadata and vote: 1, 3 or 5. Default: 3, or 1 with fewer than three nodes.
+  # Reduce `voters` before you reduce `count`.
   voters: null
   volume:
     size: 20Gi
@@ -35,7 +35,7 @@ nodes:
 # Additional pods, without volumes, that only serve clients. They can be scaled with the load.
 frontends:
   count: 0
-  # Scales the frontends by their CPU use, instead of `count`. Needs the metrics server.
+  # Scales the frontends by their CPU use, and overrides `count`. Needs the metrics server.
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   resources:
     requests: {cpu: 250m, memory: 256Mi}
@@ -62,8 +62,8 @@ bodies:
     # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.
     # Default: the identity that the cloud provider gives to the service account.
     existingSecret: ""
-    # Key in existingSecret that holds a credentials file: name=value lines or, on Google Cloud, the JSON of a
-    # service account. The file is reread every minute, so credentials can be replaced without a restart.
+    # Key in existingSecret that holds a credentials file. The file has name=value lines or, on Google Cloud,
+    # the JSON of a service account. It is reread every minute, so new credentials need no restart.
     file: ""
 
 # Certificate for hostName and publicNames. Default: a self-signed certificate, about which mail programs warn.
@@ -75,8 +75,9 @@ tls:
     issuer: ""
     kind: ClusterIssuer
   acme:
-    # The server gets the certificate from Let's Encrypt itself, and accepts its terms of service. hostName and
-    # publicNames must be reachable on mail.ports.https, which must be 443. `config.acme` has the rest.
+    # The server itself gets the certificate from Let's Encrypt, and accepts Let's Encrypt's terms of service.
+    # hostName and publicNames must be reachable on mail.ports.https, which must be 443. Further settings are
+    # in `config.acme`.
     enabled: false
     # Email address at which the certificate authority may contact you.
     contact: ""
@@ -124,12 +125,12 @@ outbound:
     login: ""
     # Secret with the key `password`.
     existingSecret: ""
-  # Public addresses from which the cluster connects to other mail servers, for SPF records, such as [192.0.2.7,
-  # "2001:db8::/64"]. Default: the addresses of the MX hosts.
+  # Public addresses from which the cluster connects to other mail servers, such as [192.0.2.7,
+  # "2001:db8::/64"]. They are used in SPF records. Default: the addresses of the MX hosts.
   addresses: []
 
 # Secret with the key `secret`: the shared secret by which nodes create the cluster and join it. Default: generated.
-# Create your own if you use Argo CD or Flux, because they would generate a new one at each sync.
+# With Argo CD or Flux, create the Secret yourself. These tools would generate a new secret at each sync.
 join:
   existingSecret: ""
 
@@ -171,10 +172,10 @@ test:
   # Secret with `address` and `password` of an account.
   existingSecret: ""
 
-# acceptLossOn, after the loss of most volumes: name of a pod with a surviving volume, such as sterna-0. Only
+# After the loss of most volumes, set acceptLossOn to a pod with a surviving volume, such as sterna-0. Only
 # this pod then runs, and becomes the whole cluster. Data that only the other pods had is lost. Remove the
 # value afterwards, so that the other pods join again.
-# restoreBackup, after the loss of all volumes: name of a Secret with a copy of cluster.key. The first pod
+# After the loss of all volumes, set restoreBackup to a Secret with a copy of cluster.key. The first pod
 # then runs alone, restores the latest backup from config.backup, and serves. Remove the value afterwards.
 recovery:
   acceptLossOn: ""

@@ -12,7 +12,7 @@ config:
     engine: foundationdb
     cluster_file: /run/foundationdb/fdb.cluster
     client_library: /run/foundationdb/lib/libfdb_c.so
-# Copies the client library and the cluster file, which the client must be able to change.
+# Copies the client library and the cluster file. The client needs write access to the cluster file.
 initContainers:
   - name: foundationdb
     image: foundationdb/foundationdb-kubernetes-sidecar:7.3.63-1

@@ -10,7 +10,7 @@
 #     server machine2 10.0.0.12:30025 send-proxy-v2 check check-send-proxy
 #     server machine3 10.0.0.13:30025 send-proxy-v2 check check-send-proxy
 #
-# For IMAP use `timeout client 35m` and `timeout server 35m`: clients wait for new mail for up to 30 minutes.
+# For IMAP use `timeout client 35m` and `timeout server 35m`, because clients idle for up to 30 minutes.
 hostName: mail.example.org
 bodies:
   store: s3

@@ -9,7 +9,7 @@ mail:
   ports: {sieve: 4190}
 config:
   login:
-    # The network of the pods. All users of the webmail connect from one address in it.
+    # The network of the pods. All webmail users connect from a single address in this network.
     shared_sources: [10.0.0.0/8]
   public:
     # Mail programs receive this name when they fetch their settings.

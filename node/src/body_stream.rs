@@ -1,5 +1,5 @@
-//! Streams a message body to a client. For a long body, data is read ahead into memory from the node's
-//! budget. When little of the budget is free, less is read ahead.
+//! Streams a message body to a client. A long body is read ahead, and the buffer counts towards the node's
+//! memory budget. When little of the budget is free, less is read ahead.
 
 use std::ops::Range;
 

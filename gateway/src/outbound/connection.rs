@@ -270,8 +270,8 @@ impl ClientConnection {
     }
 
     /// Sends one message. Calls `may_end` before the final dot, because the dot passes responsibility for the
-    /// message to the other server. `time` applies only up to the dot. After the dot only the reply timeout
-    /// applies, because giving up early could cause the message to be sent twice.
+    /// message to the other server. The limit `time` applies only up to the dot. After the dot, only the
+    /// reply timeout applies, because giving up early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
         request: OutgoingTransaction,

@@ -39,8 +39,8 @@ impl ConnectionCache {
     }
 
     /// Removes and returns the most recently used idle connection that belongs to this route and leads to
-    /// this address. If the route verifies certificates, the connection must have verified the certificate
-    /// for this host name. It must also use the source address that is selected for the sender.
+    /// this address. The connection must use the source address that is selected for the sender. If the route
+    /// verifies certificates, the connection must also have verified the certificate for this host name.
     pub(super) fn take_idle(
         &self,
         rule: &RouteRule,

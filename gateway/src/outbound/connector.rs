@@ -110,8 +110,8 @@ impl Connector {
         }
     }
 
-    /// Opens a connection. Only one delivery waits for a slow host up to the timeouts of RFC 5321 §4.5.3.2.
-    /// All other deliveries go on to the next address, so that they do not delay other mail.
+    /// Opens a connection. If the host is slow, only one delivery waits for the full timeouts of RFC 5321
+    /// §4.5.3.2. All other deliveries go on to the next address, so that they do not delay other mail.
     async fn open(&self, dial: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
         let (hosts, address) = (&self.hosts, dial.address);
         let mut opening = std::pin::pin!(ClientConnection::open(dial));

@@ -47,9 +47,9 @@ impl From<RouteError> for RecipientFailure {
     }
 }
 
-/// Returns whether the server has reached its limit of recipients per transaction. It then replies 452 or
-/// 552, with the enhanced status x.5.z or without an enhanced status. With any other status, such as that of
-/// a full mailbox, these codes concern only the one recipient.
+/// Returns whether the server has reached its limit of recipients per transaction. The server then replies
+/// 452 or 552, and the enhanced status is x.5.z or absent. With any other enhanced status, such as "mailbox
+/// full", these codes refuse only that recipient.
 fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     let reply = match outcome {
         RecipientReply::Refused(reply) if reply.code == 452 => reply,
@@ -150,8 +150,8 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Tries a limited number of a host's addresses, those with the fewest incomplete attempts first. The
-    /// limit leaves time for other hosts; the order ensures that every address is tried eventually.
+    /// Tries a limited number of a host's addresses, which leaves time for other hosts. Addresses with fewer
+    /// incomplete attempts go first, so that every address is tried eventually.
     async fn try_host(&mut self, host: &RouteHost) -> Next {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();
@@ -268,8 +268,8 @@ impl<'r> DestinationAttempt<'r> {
         Ok(if self.results.pending().next().is_none() { Next::Stop } else { Next::Address })
     }
 
-    /// Returns whether the mailbox server of a relay domain is this server itself, so that the mail would
-    /// loop. Loops through MX records are detected earlier.
+    /// Returns whether the mailbox server of a relay domain is this server itself. In that case the mail
+    /// would loop. Loops through MX records are detected earlier.
     fn is_this_server(&self, session: &ClientConnection) -> bool {
         matches!(self.job.destination, Destination::MailboxServer { .. })
             && session.server_name().eq_ignore_ascii_case(&self.servers.connector.helo_name)

@@ -1,5 +1,5 @@
 //! What recent deliveries found out about other servers: failures, slow replies, failed TLS. This state is
-//! limited in size and kept only in memory. A node that has lost it merely tries more hosts.
+//! limited in size and kept only in memory. If the state is lost, the node merely tries more hosts.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;

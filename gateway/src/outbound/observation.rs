@@ -11,9 +11,9 @@ use super::sts_route::TestedPolicy;
 use crate::reports::{AppliedTlsPolicy, ObservedConnection};
 use crate::smtp::client::ClientError;
 
-/// Returns what to report about an attempt to connect. Returns `None` if the attempt failed before TLS, or if
-/// TLS is determined by the configuration or the sender and not by the receiving domain. `tested` is the
-/// domain's MTA-STS policy if it is in testing mode.
+/// Returns what to report about an attempt to connect. Returns `None` if the attempt failed before TLS. Also
+/// returns `None` if the TLS policy comes from the configuration or the sender, and not from the receiving
+/// domain. `tested` is the domain's MTA-STS policy if that policy is in testing mode.
 pub(super) fn observe(
     rule: &RouteRule,
     tested: Option<&TestedPolicy>,

@@ -22,8 +22,8 @@ pub struct TlsaComparison {
     pub proposed: String,
 }
 
-/// Looks up the TLSA records for a port of the host, whether they are signed or not, and compares them with
-/// the certificate chain. Returns `None` if the host has no usable records, or if the chain is empty.
+/// Looks up the TLSA records for a port of the host, and compares them with the certificate chain. The
+/// records need not be signed. Returns `None` if the host has no usable records, or if the chain is empty.
 pub async fn compare_tlsa(
     resolver: &Resolver,
     (host, port): (&str, u16),

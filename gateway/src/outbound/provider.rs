@@ -15,8 +15,8 @@ use super::reply_rules::{ReplyRule, Request, request_in};
 use crate::limits;
 use crate::smtp::codec::PeerReply;
 
-/// Providers that have asked for less mail. This state is kept only in memory: a node that has lost it learns
-/// it again from the next refusal.
+/// Providers that have asked for less mail. This state is kept only in memory. After a restart, the next
+/// refusal from a provider rebuilds it.
 pub(super) struct Providers {
     limited: Mutex<HashMap<String, Provider>>,
     /// Number of parallel deliveries that a provider gets while it is not being limited.
@@ -85,7 +85,7 @@ impl Drop for ProviderPermit<'_> {
 }
 
 /// Returns the part of a mail host's name that a provider's hosts have in common: all but the first label.
-/// Returns the whole name if the rest looks like a public suffix, such as `co.uk`.
+/// Returns the whole name if that part looks like a public suffix, such as `co.uk`.
 fn provider_of(host: &str) -> &str {
     let Some((_, rest)) = host.split_once('.').filter(|_| host.parse::<IpAddr>().is_err()) else {
         return host;

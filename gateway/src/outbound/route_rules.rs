@@ -22,7 +22,7 @@ pub(super) struct RouteRule {
     pub(super) config: RouteConfig,
     /// `None` if the route uses no TLS.
     pub(super) tls: Option<Arc<rustls::ClientConfig>>,
-    /// `None` if the route has no relay host, or one without a login.
+    /// `None` if the route has no relay host, or if its relay host has no login.
     pub(super) login: Option<RelayLogin>,
     /// Why TLS is required, if the requirement does not come from the configuration.
     pub(super) required_by: Option<TlsRequirement>,
@@ -53,7 +53,7 @@ impl TlsRequirement {
     }
 }
 
-/// Added to the id of a rule to get the id of its variant that requires TLS.
+/// Offset from the id of a rule to the id of the rule's variant that requires TLS.
 const REQUIRED_TLS_IDS: usize = 1 << 32;
 
 impl RouteRule {

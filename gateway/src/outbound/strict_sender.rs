@@ -12,9 +12,9 @@ use super::tls;
 use crate::limits::STRICT_SENDER_TIMEOUT;
 use crate::net::{TlsError, VerifiedTls};
 
-/// A test client that sends no mail. It verifies the certificate only after the handshake. If the handshake
-/// itself failed, Sterna would stop offering STARTTLS to the client's IP address, which other senders may
-/// share.
+/// A test client that sends no mail. It verifies the certificate only after the handshake, so that a bad
+/// certificate does not fail the handshake. After a failed handshake, Sterna would stop offering STARTTLS to
+/// the client's IP address, which other senders may share.
 pub struct StrictSender {
     rule: RouteRule,
     verifier: VerifiedTls,

@@ -685,7 +685,7 @@ async fn personal_mail_overtakes_waiting_bulk_mail() {
         let recipients: Vec<String> =
             seen.lock().iter().filter(|line| line.starts_with("RCPT")).cloned().collect();
         // The personal message waits only for the next bulk message, and for the messages that were sent
-        // before their sender counted as bulk.
+        // before their sender was recognized as a bulk sender.
         let before = if is_marked { 1 } else { crate::limits::BULK_SENDER_DELIVERIES + 1 };
         assert_eq!(recipients.iter().position(|line| line.contains("friend@")), Some(before));
         assert_eq!(recipients.len(), count + 1);

@@ -1,5 +1,5 @@
-//! Limits the time of a delivery. Slow deliveries, which take longer than nearly all others, may use at most
-//! half of the connections, so that slow servers cannot delay mail to others.
+//! Limits the time of a delivery. A delivery is slow if it takes longer than nearly all others. Slow
+//! deliveries may use at most half of the connections, so that slow servers cannot delay other mail.
 
 use std::time::Duration;
 
@@ -8,8 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::limits;
 
-/// The deadline of the delivery has passed, or the delivery is slow and the limit of slow deliveries is
-/// reached.
+/// The delivery has missed its deadline, or it became slow while no permit for slow deliveries was free.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the server is too slow")]
 pub(super) struct TooSlow;

@@ -26,8 +26,7 @@ use crate::{limits, metrics};
 
 impl Worker {
     /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.
-    /// `slot` is the permit that counts the entry towards the number of entries that this node may process at
-    /// once.
+    /// The permit `slot` counts the entry towards this node's limit on entries in progress.
     pub(super) async fn attempt(&self, claim: Claim, slot: OwnedSemaphorePermit) {
         let id = claim.entry.id;
         spans::record_message(id);
@@ -72,8 +71,8 @@ impl Worker {
         self.end_attempt(&claim, envelope, &servers).await;
     }
 
-    /// Returns the time at which an administrator asked for a retry, if any. There was such a request if the
-    /// entry is due earlier than all of its pending recipients.
+    /// Returns the time at which an administrator asked for a retry, if any. Such a request is recognized by
+    /// the entry being due earlier than all of its pending recipients.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -85,8 +84,8 @@ impl Worker {
         self.inner.parts.deliverer.trace()
     }
 
-    /// Ends the claim on an entry that a newer release has written, so that a node which runs that release
-    /// can claim the entry.
+    /// Ends the claim on an entry that a newer release has written. A node with that release can then claim
+    /// the entry.
     async fn leave_to_newer(&self, claim: &Claim) {
         let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
         tracing::warn!(%id, "queue entry was written by a newer release, leaving it to a node that runs it");
@@ -160,8 +159,8 @@ impl Worker {
         held.map_err(|error| Error::Overloaded(error.to_string().into()))
     }
 
-    /// Records failures. The jitter of the retry time is derived from the queue id, so that recipients that
-    /// failed together are retried together, in one transaction (RFC 5321 §4.5.4.1).
+    /// Records failures. The jitter of the retry time is derived from the queue id. Recipients that failed
+    /// together are therefore retried together, in one transaction (RFC 5321 §4.5.4.1).
     pub(super) fn record_failures(
         &self,
         id: QueueId,
@@ -193,7 +192,7 @@ impl Worker {
         }
     }
 
-    /// Fails each remaining recipient for which the time to retry has run out (RFC 3463 X.4.7).
+    /// Fails each remaining recipient whose retry period has expired (RFC 3463 X.4.7).
     fn give_up_expired(&self, claim: &Claim, envelope: &mut Envelope, servers: &MailboxServers) {
         if !servers.is_complete() {
             return;
@@ -243,8 +242,8 @@ impl Worker {
         let due = bounce::due_reports(&envelope, &self.inner.schedule, age);
         let mut reported = envelope.clone();
         bounce::mark_reported(&mut reported, &due);
-        // Save the state first, because creating the report can take long, and a node that takes over
-        // meanwhile must not send the message again.
+        // Save the state first, because creating the report can be slow. If another node takes over in
+        // that time, it must not send the message again.
         let is_relayed = |one: &Recipient| matches!(one.state, RecipientState::Relayed { .. });
         if !due.is_empty()
             && envelope.recipients.iter().any(is_relayed)
@@ -320,8 +319,8 @@ impl Worker {
     }
 }
 
-/// Returns the recipients to try now, which are normally the recipients that are due. If none is due because
-/// the entry was made due early, returns all recipients without a final result.
+/// Returns the recipients to try now: normally those that are due. If the entry was made due early and no
+/// recipient is due yet, returns all recipients without a final result.
 fn recipients_to_try(envelope: &Envelope, now: Timestamp) -> Vec<usize> {
     let left = || (0..envelope.recipients.len()).filter(|at| !envelope.recipients[*at].is_final());
     let due: Vec<usize> = left().filter(|at| envelope.recipients[*at].next_attempt <= now).collect();

@@ -22,7 +22,7 @@ use crate::message::dsn::{self, Action, Composed, Report, Returned};
 use crate::smtp::codec::parameter::{BodyKind, DsnReturn, Notify};
 use crate::trace::steps;
 
-/// The reason that a DSN to another system gives if delivery failed at the target of a forwarding address.
+/// The reason given in a DSN to another system when delivery to the target of a forwarding address fails.
 const FORWARD_FAILED: &str = "the address forwards its mail, and forwarding failed";
 
 /// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
@@ -72,9 +72,9 @@ pub(super) struct StagedReport {
 }
 
 impl Worker {
-    /// Creates the DSN for a queue entry; `None` if none is due or its recipient does not exist. The caller
-    /// passes no `body` if the stored body is unreadable; the DSN then contains only the message's added
-    /// header.
+    /// Creates the DSN for a queue entry. Returns `None` if no DSN is due, or if the DSN's recipient does not
+    /// exist. The caller passes no `body` if the stored body is unreadable; the DSN then contains only the
+    /// message's added header.
     ///
     /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` decides from
     /// the length of its input whether to return only the header, so `HEADER_OCTETS` must be at least
@@ -135,8 +135,9 @@ impl Worker {
     }
 
     /// Returns the DKIM-Signature fields of a report. The report's From address is at this server's host
-    /// name. The signing domain is that name or its closest parent domain that can sign here. DMARC accepts
-    /// this signature as aligned (RFC 7489 §3.1.1). The result is empty if there is no such domain.
+    /// name. The signing domain is the host name or, if this system cannot sign for it, the closest parent
+    /// domain that it can sign for. DMARC accepts this signature as aligned (RFC 7489 §3.1.1). The result is
+    /// empty if there is no such domain.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();

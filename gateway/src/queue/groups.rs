@@ -74,8 +74,8 @@ impl Worker {
             let address =
                 recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
             let group = match address {
-                // A failed lookup counts as no group. Outbound delivery postpones addresses that may be local
-                // while the directory is unavailable.
+                // If the lookup fails, the address is not treated as a group. While the directory is
+                // unavailable, outbound delivery postpones addresses that may be local.
                 Some(address) => self.inner.parts.directory.group(&address).await.ok().flatten(),
                 None => None,
             };
@@ -118,8 +118,8 @@ impl Worker {
         let position = u32::try_from(at).map_err(|_| Error::TooLarge("recipients".into()))?;
         let mut after = state.progress.into_iter().find(|(of, _)| *of == position).map(|(_, after)| after);
         let mailing = self.mailing(claim, envelope, group).await?;
-        // Junk goes only to the list's owners. If it were distributed, other servers would take this server
-        // for its source.
+        // Junk goes only to the list's owners. If it were distributed, other servers would regard this server
+        // as the source of the junk.
         let is_for_owners = group.is_list && envelope.is_junk(group.domain);
         let mut count = 0;
         while after.as_deref() != Some(ALL_MEMBERS) {
@@ -191,8 +191,8 @@ impl Worker {
     }
 
     /// Resolves members to distinct recipients, and returns each recipient with the member that resolved to
-    /// it. Leaves out recipients that the envelope already contains, except for mailing lists, because a
-    /// list's copies have different header fields.
+    /// it. Leaves out recipients that the envelope already contains. A mailing list keeps such recipients,
+    /// because its copies have different header fields.
     async fn recipients(
         &self,
         envelope: &Envelope,
@@ -289,8 +289,8 @@ impl Worker {
         commit.await
     }
 
-    /// Records a member entry in the message trace, with its recipients as search terms and with the id of
-    /// the original message.
+    /// Records a member entry in the message trace. The record contains the id of the original message, and
+    /// has the entry's recipients as search terms.
     fn record_member_entry(&self, original: QueueId, id: QueueId, envelope: &Envelope) {
         let shown = &envelope.recipients[..envelope.recipients.len().min(limits::TRACE_RECIPIENTS)];
         let names: Vec<_> = shown.iter().map(|recipient| recipient.address.to_string()).collect();
@@ -311,7 +311,7 @@ impl Worker {
     }
 }
 
-/// Returns how forwarding to members at other systems is restricted by the result of the checks.
+/// Returns the restriction that the message's check results place on forwarding to members at other systems.
 fn restriction(envelope: &Envelope, group: &AddressGroup) -> Option<Restriction> {
     match envelope.is_junk(group.domain) {
         true => Some(Restriction::Junk),

@@ -67,8 +67,8 @@ struct GroupResult {
 impl Worker {
     /// Delivers to the remote recipients. Returns `false` if the claim is lost.
     ///
-    /// Releases the queue slot before the deliveries start, because deliveries have limits of their own, and
-    /// slow deliveries must not keep other entries waiting.
+    /// Releases the queue slot before the deliveries start, so that slow deliveries do not keep other entries
+    /// waiting. Deliveries have limits of their own.
     pub(super) async fn deliver_remote(
         &self,
         claim: &Claim,
@@ -104,8 +104,8 @@ impl Worker {
             }
             requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
         }
-        // Release the slot and the loaded message, because deliveries may take long, and they read the body
-        // piece by piece.
+        // Release the slot and the loaded message, because deliveries may be slow. They read the body piece
+        // by piece.
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)

@@ -51,8 +51,8 @@ impl RetrySchedule {
     }
 
     /// Returns the time of the next attempt after `attempts` failures, the last one at `now`. `jitter`, from
-    /// 0 to 1, makes the backoff up to 20 % longer, so that messages that failed together are not all retried
-    /// at once. The backoff is never shorter than configured, because a server with greylisting would refuse
+    /// 0 to 1, makes the backoff up to 20 % longer. This spreads out the retries of messages that failed
+    /// together. The backoff is never shorter than configured, because a server with greylisting would refuse
     /// an earlier retry.
     pub fn next_attempt(&self, now: Timestamp, attempts: u32, jitter: f64) -> Timestamp {
         let backoff = Backoff::new(self.first_backoff, self.max_backoff).after(attempts.saturating_sub(1));

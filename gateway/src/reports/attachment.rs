@@ -10,7 +10,7 @@ use crate::message::Summary;
 use crate::message::structure::Kind;
 use crate::message::transfer_encoding::decode_part;
 
-/// Returns the files of a message that may be reports, uncompressed. Skips those that are too large or damaged.
+/// Extracts and decompresses a message's files that may be reports. Skips damaged and oversized files.
 pub(super) fn files(message: &[u8]) -> Vec<Vec<u8>> {
     let summary = Summary::from_message(message);
     let leaves = summary.structure.parts().iter().filter(|part| matches!(part.kind, Kind::Leaf | Kind::Text));

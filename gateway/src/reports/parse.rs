@@ -28,8 +28,8 @@ pub fn parse(message: &[u8]) -> Option<Report> {
 }
 
 fn dmarc(text: &[u8]) -> Option<Report> {
-    // Count the records first, because the parser has no limit and parsed records take more memory than their
-    // text.
+    // Count the records before parsing. The parser does not limit their number, and parsed records take more
+    // memory than their text.
     if memchr::memmem::find_iter(text, b"<record").take(REPORT_RECORDS + 1).count() > REPORT_RECORDS {
         return None;
     }

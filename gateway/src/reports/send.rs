@@ -25,7 +25,7 @@ use crate::message::dkim::SignerCache;
 use crate::net::Drain;
 use crate::smtp::codec::SmtpAddress;
 
-/// Stores observations and reports them.
+/// Stores observations, and sends reports about them.
 pub struct ReportSender {
     /// Counts what this node observes.
     pub observer: Observer,

@@ -54,8 +54,8 @@ pub struct TlsResult {
     pub reporters: BTreeSet<String>,
 }
 
-/// Returns the source addresses in the DMARC reports that are at most `age` old, sorted by number of
-/// messages, highest first. `selects` chooses the domains to include.
+/// Returns the source addresses from all DMARC reports not older than `age`. The addresses with the most
+/// messages come first. `selects` chooses the domains to include.
 pub async fn dmarc_sources(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,
@@ -84,7 +84,7 @@ pub async fn dmarc_sources(
     Ok(sources)
 }
 
-/// Returns the results in the TLS reports that are at most `age` old, the most frequent first.
+/// Returns the results from all TLS reports not older than `age`. The most frequent results come first.
 pub async fn tls_results(
     store: &ReportStore,
     selects: impl Fn(DomainId) -> bool,

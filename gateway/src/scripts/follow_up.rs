@@ -53,7 +53,8 @@ impl FollowUp {
     pub(super) fn of(received: &Received, arrival: &AcceptRequest, outcome: &Outcome) -> Vec<Self> {
         let (message, is_junk) = (&arrival.message, arrival.envelope.is_junk(received.account.domain));
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
-        // Junk gets no answer, because its sender is either forged or would learn that the address is in use.
+        // Junk gets no answer. Its sender may be forged, and a real sender would learn that the address is in
+        // use.
         let answers = outcome.actions.iter().filter(|_| !is_junk).filter_map(|action| match action {
             Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(message))),
             Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(message))),

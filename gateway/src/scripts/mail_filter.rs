@@ -158,8 +158,8 @@ impl MailFilter {
     }
 
     /// Refuses the message if all recipients reject it. If only some reject it, a confirmed sender gets a
-    /// DSN. An unconfirmed sender may be forged, so in that case the message goes to the Junk folder of those
-    /// recipients.
+    /// DSN. An unconfirmed sender may be forged and gets no DSN. The message then goes to the Junk folder of
+    /// each recipient that rejected it.
     async fn reject(
         &self,
         envelope: &mut Envelope,
@@ -263,7 +263,8 @@ fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     }
 }
 
-/// Adds a filing, unless it changes nothing, or the envelope would become too long for its queue entry.
+/// Adds a `Filing` to the envelope. Skips it if it changes nothing, or if the envelope would become too long
+/// for its queue entry.
 fn add_filing(envelope: &mut Envelope, filing: Filing) {
     let is_usual = matches!(&filing.copies[..], [only] if only.mailbox.is_none() && only.flags.is_empty() && only.edits == 0);
     let octets = |filing: &Filing| {

@@ -22,9 +22,9 @@ pub(super) const DAY_SECONDS: u64 = 24 * 60 * 60;
 const REPLY_SECONDS: u64 = 7 * DAY_SECONDS;
 
 impl MailFilter {
-    /// Carries out all tasks. A failed task is only logged, since the message itself is already stored. Waits
-    /// until the message is remembered for `duplicate` tests, since a duplicate may follow at once. The other
-    /// tasks continue in the background.
+    /// Carries out all tasks. Waits until the message is remembered for `duplicate` tests, since a duplicate
+    /// may follow at once. The other tasks continue in the background. A failed task is only logged, since
+    /// the message itself is already stored.
     pub async fn follow_up(&self, tasks: Vec<FollowUp>) {
         let is_urgent = |one: &FollowUp| matches!(one.task, Task::Remember(..));
         let (urgent, other): (Vec<_>, Vec<_>) = tasks.into_iter().partition(is_urgent);
@@ -70,8 +70,8 @@ impl MailFilter {
         stored.await
     }
 
-    /// Sends an automatic reply, if a person wrote to this account and has not received the same reply
-    /// recently.
+    /// Sends an automatic reply if a person wrote to this account. Sends nothing if that person has received
+    /// the same reply recently.
     async fn reply(&self, received: &Received, reply: &Reply, original: &Original) -> Result<()> {
         let Some(sender) = &received.sender else { return Ok(()) };
         let account = &received.account;
@@ -144,8 +144,8 @@ impl MailFilter {
         Ok(received.account.address.clone())
     }
 
-    /// Sends a notification, unless a program sent the incoming message. This keeps notifications from
-    /// causing further notifications.
+    /// Sends a notification, unless a program sent the incoming message. This exception keeps notifications
+    /// from causing further notifications.
     async fn notify(&self, received: &Received, wanted: &Notification, original: &Original) -> Result<()> {
         let address = wanted.method.get(7..).unwrap_or_default().split('?').next().unwrap_or_default();
         let Ok(to) = address.replace("%40", "@").parse::<SmtpAddress>() else { return Ok(()) };

@@ -1,5 +1,5 @@
-//! Decides whether a message is one that a person wrote to another (RFC 5230 §4.5 and §4.6, RFC 3834 §2):
-//! only such a message gets an automatic reply.
+//! Decides whether a message is personal mail, written by one person to another (RFC 5230 §4.5 and §4.6,
+//! RFC 3834 §2). Only personal mail gets an automatic reply.
 
 use sterna_storage::types::Address;
 

@@ -21,8 +21,8 @@ pub(super) struct Decision {
     pub(super) filing: Filing,
     pub(super) forwards: Vec<Recipient>,
     pub(super) rejection: Option<String>,
-    /// Steps for the message trace. They record that the checks have changed a redirect: junk was not
-    /// forwarded, or an extra copy was kept.
+    /// Steps for the message trace. Each records how the message's check results changed a redirect: junk was
+    /// not forwarded, or an extra copy was kept.
     pub(super) steps: Vec<StepBuilder>,
     /// Whether a redirect leads to another system.
     is_forwarded_elsewhere: bool,

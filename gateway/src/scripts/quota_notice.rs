@@ -17,8 +17,8 @@ use crate::smtp::codec::SmtpAddress;
 const LEVELS: [(u64, u64); 2] = [(95, 7), (80, 30)];
 
 impl MailFilter {
-    /// Sends the owner of a mailbox a warning if `used` octets reach 80 or 95 % of the quota. The warning for
-    /// each level is sent at most once, across all nodes, in the number of days that `LEVELS` gives.
+    /// Warns the owner of a mailbox if `used`, in octets, reaches 80 or 95 % of the quota. After a warning,
+    /// no node repeats it for the number of days that `LEVELS` gives for that level.
     pub async fn warn_of_quota(&self, account: &Arc<Account>, used: u64, quota: u64) -> Result<()> {
         let percent = used.saturating_mul(100) / quota.max(1);
         let Some((level, days)) = LEVELS.into_iter().find(|(level, _)| percent >= *level) else {

@@ -1,5 +1,5 @@
-//! Return paths of forwarded mail (SRS, the Sender Rewriting Scheme): the next server checks SPF for the
-//! forwarding domain. A report to such an address goes to the original sender.
+//! Return paths of forwarded mail (SRS, the Sender Rewriting Scheme). With such a path, the next server
+//! checks SPF for the forwarding domain. A report sent to the path goes to the original sender.
 //!
 //! `SRS0=HASH=DAY=example.net=bob@forwarder.example` stands for `bob@example.net`. If the sender is already
 //! an SRS address of another forwarder, an `SRS1` address names that forwarder and keeps the rest. Only
@@ -93,7 +93,7 @@ pub fn stored_sender(local_part: &str) -> Option<OperationId> {
     mark.eq_ignore_ascii_case("srs2").then(|| OperationId::derived(&[b"return path", token.as_bytes()]))
 }
 
-/// Returns whether a local part looks like that of an SRS address.
+/// Returns whether a local part looks as if it belongs to an SRS address.
 pub fn is_marked(local_part: &str) -> bool {
     local_part
         .get(..5)

@@ -18,8 +18,8 @@ pub fn has_documents(summary: &[u8]) -> bool {
 }
 
 /// Appends the text of each document as one line, normalized for searching (`message::search::folding`).
-/// Stops when `out` has `most` octets. So the index may contain only a part of a document's text, whereas the
-/// text of the message's other parts is always complete.
+/// Stops when `out` has `most` octets. A document's text may therefore be truncated in the index. The text of
+/// the message's other parts is never truncated.
 pub(super) async fn push_documents(
     message: MessageText<'_>,
     converter: &DocumentConverter,

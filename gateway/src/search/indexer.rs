@@ -1,6 +1,6 @@
 //! Writes the search index of mailboxes that have enough new messages. Only one node of a cluster indexes at
-//! a time. If two nodes did, they would merely duplicate the work. Deliveries never wait for the indexer. The
-//! indexer pauses after each batch for as long as the batch took.
+//! a time. Two nodes indexing at once would merely duplicate the work. Deliveries never wait for the indexer.
+//! The indexer pauses after each batch for as long as the batch took.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -150,7 +150,8 @@ impl Indexer {
             let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
-            // A postponed mailbox comes back as `ExpungedText`, even if it was due for its documents.
+            // A postponed mailbox is later due with the reason `ExpungedText`, even if it was first due
+            // because of new documents.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
             if is_due {
@@ -284,8 +285,8 @@ fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
     gaps
 }
 
-/// Returns adjacent index parts that should be merged: several parts of similar size that together do not
-/// cover too many messages.
+/// Returns adjacent index parts that should be merged. The parts are of similar size, and the total number of
+/// messages that they cover is limited.
 fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
     let size = |part: &IndexPart| match part.messages() {
         0..64 => 0,

@@ -1,5 +1,5 @@
-//! Reads the searchable text of a stored message, piece by piece. Both the indexer and searches without the
-//! index get their text from this code, so that they find the same messages.
+//! Reads the searchable text of a stored message, piece by piece. The indexer uses this code, and so do
+//! searches that bypass the index. A search therefore finds the same messages with or without the index.
 
 use futures::StreamExt as _;
 use sterna_storage::Result;

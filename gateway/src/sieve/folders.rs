@@ -4,8 +4,8 @@
 use super::facts::Folder;
 use crate::message::charset;
 
-/// Returns the existing folder with this name. If there is none, tries the name decoded from modified UTF-7
-/// (RFC 3501 §5.1.3), with `.` as the separator, and without the prefix `INBOX`.
+/// Returns the existing folder with this name. If there is none, tries variants of the name: decoded from
+/// modified UTF-7 (RFC 3501 §5.1.3), with `.` as the separator, and without the prefix `INBOX`.
 pub(super) fn find<'f>(folders: &'f [Folder], wanted: &str) -> Option<&'f Folder> {
     let decoded = decode_utf7(wanted);
     let mut names = vec![wanted.to_owned(), decoded.clone(), decoded.replace('.', "/")];

@@ -74,8 +74,8 @@ impl Comparator {
         }
     }
 
-    /// Normalizes the text, so that characters that compare equal have equal octets. Case is also ignored for
-    /// non-ASCII characters, because a rule for `müller` is meant for `MÜLLER` as well.
+    /// Normalizes the text for comparison: equivalent characters get the same octets. Case is also ignored
+    /// for non-ASCII characters, because a rule for `müller` is meant for `MÜLLER` as well.
     pub(super) fn fold(self, text: &str) -> String {
         match self {
             Self::Octet => text.into(),

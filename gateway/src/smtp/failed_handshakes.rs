@@ -23,7 +23,7 @@ impl Default for FailedHandshakes {
 }
 
 impl FailedHandshakes {
-    /// Creates an empty list, which never contains clients of `shared_sources`.
+    /// Creates an empty list. Clients in the networks `shared_sources` are never added to it.
     pub fn new(shared_sources: Arc<[Network]>) -> Self {
         let cache = moka::sync::Cache::builder();
         let clients = cache.max_capacity(HOSTS_TRACKED as u64).time_to_live(STARTTLS_FAILURE_TTL).build();

@@ -1,8 +1,8 @@
 //! SMTP and LMTP: codec, server session, client session, driver.
 //!
 //! Reading order: [`codec`] (parses and writes commands, replies and message data), [`session`] (the server's
-//! state machine), `cmd` (effects of each command on it), [`policy`] (decisions of the MX and submission
-//! roles), [`driver`] (I/O and calls to the policy), [`client`] (the client's state machine).
+//! state machine), `cmd` (effects of each command on the session), [`policy`] (decisions of the MX and
+//! submission roles), [`driver`] (I/O and calls to the policy), [`client`] (the client's state machine).
 
 pub mod client;
 mod cmd;

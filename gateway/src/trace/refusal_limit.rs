@@ -13,8 +13,8 @@ use crate::net::ip_network::source_key;
 
 /// Counts refusals by source, and in total.
 pub(super) struct RefusalLimit {
-    /// Number of refusals of each source, counted for [`limits::TRACE_REFUSALS_WINDOW`] from its first
-    /// refusal.
+    /// Number of refusals of each source. Each count covers the [`limits::TRACE_REFUSALS_WINDOW`] that begins
+    /// with the source's first refusal.
     sources: Cache<IpAddr, Arc<AtomicU32>>,
     /// Start of the current minute, and the number of refusals recorded in that minute.
     total: Mutex<(Option<Instant>, u32)>,

@@ -11,8 +11,8 @@ impl Trace {
     /// Stores steps until `stop` is cancelled. Then stores the remaining steps, within a timeout.
     pub async fn run(self, stop: CancellationToken) {
         let Some(inner) = self.inner else { return };
-        // The timeout is needed because a commit with an unknown result is retried for longer than a shutdown
-        // may take.
+        // Without the timeout, the retries of a commit with an unknown result could exceed the time allowed
+        // for shutdown.
         let too_late = async {
             stop.cancelled().await;
             tokio::time::sleep(limits::TRACE_SHUTDOWN_TIMEOUT).await;
@@ -43,7 +43,7 @@ async fn store_until(inner: &Inner, stop: &CancellationToken) {
     store_all(inner, &CancellationToken::new()).await;
 }
 
-/// Stores all waiting steps, unless `stop` interrupts it.
+/// Stores all waiting steps, unless `stop` interrupts the work.
 async fn store_all(inner: &Inner, stop: &CancellationToken) {
     let Some(store) = inner.store.get() else { return };
     loop {

@@ -151,8 +151,8 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} logins are refused per second"
       - alert: SternaCertificateExpires
-        # A certificate is renewed when a third of its lifetime is left. The alert fires when half of that time is left,
-        # but at most 14 days before the expiry.
+        # A certificate is renewed when a third of its lifetime is left. The alert fires when a sixth is left,
+        # but no earlier than 14 days before the expiry.
         expr: >-
           sterna_certificate_expiry_timestamp_seconds - time()
           < clamp_max(sterna_certificate_lifetime_seconds / 6, 14 * 86400)

@@ -1,4 +1,4 @@
-{{/* Fails with one message for each conflict between values that the schema cannot express. */}}
+{{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := concat (include "sterna.nodeChecks" . | fromJsonArray) (include "sterna.bodiesChecks" . | fromJsonArray) (include "sterna.mailChecks" . | fromJsonArray) (include "sterna.regionChecks" . | fromJsonArray) (include "sterna.configChecks" . | fromJsonArray) -}}
 {{- if $wrong -}}
@@ -95,7 +95,7 @@
 {{- $wrong = append $wrong "mail.clientAddress is Proxy: set mail.trustedBalancers to the balancers' networks, such as [10.0.0.0/16]." -}}
 {{- end -}}
 {{- if and (eq $mail.clientAddress "Local") $mail.trustedBalancers -}}
-{{- $wrong = append $wrong "mail.trustedBalancers has no effect with mail.clientAddress Local: set that to Proxy, or remove the networks." -}}
+{{- $wrong = append $wrong "mail.trustedBalancers has no effect with mail.clientAddress Local: set mail.clientAddress to Proxy, or remove the networks." -}}
 {{- end -}}
 {{- range $mail.trustedBalancers -}}
 {{- if not (regexMatch "^([0-9]{1,3}(\\.[0-9]{1,3}){3}|[0-9a-fA-F:]*:[0-9a-fA-F:]*)(/[0-9]{1,3})?$" .) -}}
@@ -116,7 +116,7 @@
 {{- $wrong = append $wrong "outbound.relay.host is missing: name the relay host that the login belongs to." -}}
 {{- end -}}
 {{- if ne (empty $relay.login) (empty $relay.existingSecret) -}}
-{{- $wrong = append $wrong "outbound.relay needs login and existingSecret, the Secret with its password, or neither." -}}
+{{- $wrong = append $wrong "outbound.relay needs login and existingSecret (the Secret with the password) together: set both, or neither." -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}

@@ -5,8 +5,8 @@
 {{- end -}}
 
 {{/*
-The number of voters. The default is at most three, so that adding or removing pods does not change the voters. Such a
-change restarts all nodes.
+The number of voters. Changing it restarts all nodes. The default is at most three, so that adding or removing
+pods does not change the voters.
 */}}
 {{- define "sterna.voters" -}}
 {{- .Values.nodes.voters | default (ternary 3 1 (ge (int .Values.nodes.count) 3)) -}}

@@ -2,7 +2,7 @@
 {{- default .Chart.Name .Values.nameOverride | trunc 40 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* Pods add "-0" and a hash of 10 characters to this name, which must fit into 63 characters. */}}
+{{/* Pods add "-0" and a hash of 10 characters to this name. The result must fit into 63 characters. */}}
 {{- define "sterna.fullname" -}}
 {{- $name := include "sterna.name" . -}}
 {{- $own := ternary .Release.Name (printf "%s-%s" .Release.Name $name) (contains $name .Release.Name) -}}

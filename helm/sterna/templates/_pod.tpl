@@ -174,8 +174,8 @@ spec:
     - topologyKey: kubernetes.io/hostname
       maxSkew: 1
       whenUnsatisfiable: {{ ternary "ScheduleAnyway" "DoNotSchedule" .isFrontend }}
-      # Machines with taints, such as lost machines, do not count for the spread, so their pods can move to other
-      # machines.
+      # The spread constraint ignores machines with taints, such as lost machines. Their pods can therefore
+      # move to other machines.
       nodeTaintsPolicy: Honor
       labelSelector: {{ include $podSelector . | fromYaml | toJson }}
     - topologyKey: topology.kubernetes.io/zone

@@ -1,4 +1,4 @@
-//! Orders certificates that are missing or due for renewal, on the node that holds the lease.
+//! Orders certificates that are missing or due for renewal. Only the node that holds the lease places orders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct Renewal {
     /// The host names of each configured certificate.
     pub(super) wanted: Arc<Vec<Vec<String>>>,
     pub(super) store: CertificateStore,
-    /// Notified to end the backoff after a failed order early.
+    /// A notification cuts short the backoff that follows a failed order.
     pub(super) retry: Arc<Notify>,
 }
 
@@ -104,8 +104,8 @@ impl Renewal {
     async fn order(&self, names: &[String]) -> Result<()> {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
-        // The order is recorded as failed until it succeeds. If the store accepts no writes, the function
-        // returns here, so the authority is not asked again and again.
+        // Record the order as failed before placing it. If the store accepts no writes, the function returns
+        // here. Otherwise it would keep ordering certificates that it cannot store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");

@@ -20,9 +20,9 @@ pub(super) struct Validity {
 }
 
 impl Validity {
-    /// Returns when to renew the certificate: after two thirds of its lifetime, plus a jitter of up to a
-    /// twentieth of the lifetime, so that installations do not all renew at the same time. `seed` determines
-    /// the jitter, and is the same on all nodes.
+    /// Returns when to renew the certificate: after two thirds of its lifetime, plus a jitter. The jitter is
+    /// at most a twentieth of the lifetime, and keeps installations from all renewing at the same time.
+    /// `seed` determines the jitter, and is the same on all nodes.
     pub(super) fn renewal(self, seed: u8) -> Timestamp {
         let life = self.until.since(self.from);
         self.from.plus(life * 2 / 3 + life / 20 * u32::from(seed) / 256)

@@ -63,7 +63,7 @@ impl StoredCertificates {
     }
 
     /// Returns the certificates to use. While a configured certificate is missing, the unexpired certificates
-    /// of an earlier configuration are appended, because they may contain the same names.
+    /// of an earlier configuration are appended. They may cover the names of the missing certificate.
     fn choose<'a>(&self, stored: &'a [IssuedCertificate], now: Timestamp) -> Vec<&'a IssuedCertificate> {
         let find = |id: &CertificateId| stored.iter().find(|one| one.id() == *id);
         let mut chosen: Vec<_> = self.wanted.iter().filter_map(find).collect();

@@ -83,8 +83,8 @@ impl BackupService {
     /// Makes a backup. Fails with `Overloaded` if another backup is running. With `is_new_target`, an empty
     /// target is accepted even though earlier backups were made.
     ///
-    /// If `is_due` is set and the last successful backup is younger than that interval, returns `None`
-    /// without making a backup. This happens, for example, when another node has just made one.
+    /// `is_due` is an optional interval. If the last successful backup is younger than that interval, returns
+    /// `None` without making a backup. This happens, for example, when another node has just made a backup.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,

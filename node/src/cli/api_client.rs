@@ -69,7 +69,7 @@ impl Client {
         self.list_matching(path, "").await
     }
 
-    /// Returns all items of a list that match `query`, a string of parameters that each begin with `&`.
+    /// Returns all items of a listing that match `query`. Each parameter in `query` begins with `&`.
     pub(super) async fn list_matching(&self, path: &str, query: &str) -> anyhow::Result<Vec<Value>> {
         let mut items = Vec::new();
         let mut after = String::new();
@@ -176,7 +176,7 @@ impl Client {
     }
 
     /// Checks that the server knows the admin token, before the token is sent. The check is repeated for each
-    /// request, because the server may have stopped since, and another local process may listen on its port.
+    /// request, because the server may have stopped and another local process may have taken its port.
     async fn verify_server(&self) -> anyhow::Result<()> {
         let nonce = format!("{:032x}", rand::random::<u128>());
         let request = Request::get(format!("{}/api/v1/proof/{nonce}", self.base)).body(Full::default())?;

@@ -1,5 +1,5 @@
-//! Commands that write to the data folder run as the folder's owner, because the server could not open files
-//! that belong to root.
+//! Commands that write to the data folder run as the folder's owner. If they ran as root, the server could
+//! not open the files that they create.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;

@@ -1,4 +1,4 @@
-//! Finds aliases, forwardings, catch-all and contact addresses that lead to a local address which does not exist.
+//! Finds aliases, forwardings, catch-alls and contact addresses that point to a nonexistent local address.
 
 use std::collections::HashMap;
 use std::ops::Deref;

@@ -1,5 +1,5 @@
-//! Decides which records of one name and type to add and delete, so that a zone contains the records that a
-//! domain needs. A record is deleted only if it looks like one that Sterna has written.
+//! Decides which records to add to a zone and which to delete, to give a domain the records that it needs.
+//! Each plan covers one name and type. A record is deleted only if Sterna appears to have written it.
 
 use sterna_gateway::dns::RecordKind;
 
@@ -65,7 +65,7 @@ fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
 }
 
 /// Returns whether `other` is an earlier form of the wanted record, written by Sterna. Records for DMARC and
-/// TLS reports never count as such, because administrators edit their policy and addresses.
+/// TLS reports always give `false`, because administrators edit the policy and addresses in these records.
 fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
     match (kind, version(wanted).as_str()) {
         (RecordKind::Service, _) => host(wanted) == host(other),

@@ -57,8 +57,8 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     )
 }
 
-/// Returns the version 2 response: the URL at which `protocol` is served, or an error to send with status
-/// `400`. `host` is the name by which the client has reached this server.
+/// Returns the version 2 response, which contains the URL for `protocol`. The caller sends an `Err` with
+/// status `400`. `host` is the name by which the client has reached this server.
 pub(super) fn endpoint(protocol: &str, host: &DomainName) -> Result<Value, Value> {
     // The comparison ignores case, because Outlook writes "Autodiscoverv1".
     match protocol.eq_ignore_ascii_case("AutodiscoverV1") {

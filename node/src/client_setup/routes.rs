@@ -94,8 +94,8 @@ fn xml(document: String) -> Response {
     ([(CONTENT_TYPE, "application/xml; charset=utf-8")], document).into_response()
 }
 
-/// Returns the domain for which settings are requested: the domain of the address in the query, or else the
-/// requested host name without `autoconfig.`.
+/// Returns the domain for which settings are requested. This is the domain of the address in the query.
+/// Without such an address, it is the requested host name minus the prefix `autoconfig.`.
 fn mail_domain(uri: &Uri, headers: &HeaderMap) -> Option<DomainName> {
     if let Some(address) = address(uri, "emailaddress") {
         return Some(address.domain().clone());

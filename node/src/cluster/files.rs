@@ -1,5 +1,5 @@
-//! The folder `cluster` in the data folder: the node's certificate and key, the CA certificate, and the last
-//! known list of nodes, which the node needs in order to start. All files are written atomically.
+//! The folder `cluster` in the data folder. It holds what the node needs in order to start: its certificate
+//! and key, the CA certificate, and the last known list of nodes. All files are written atomically.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -79,13 +79,13 @@ impl ClusterFolder {
         self.0.join("previous.pem")
     }
 
-    /// Exists once this node was removed from its cluster.
+    /// Marker file of a node that was removed from its cluster.
     fn removed(&self) -> PathBuf {
         self.0.join("removed")
     }
 
-    /// Exists once this node's region has become the primary region, and its copy of the bodies has become
-    /// the body store.
+    /// Marker file of a promoted standby: its region is now the primary region, and its copy of the bodies is
+    /// now the body store.
     fn promoted(&self) -> PathBuf {
         self.0.join("promoted")
     }

@@ -70,7 +70,7 @@ fn condition(scope: &mut Scope, nodes: &[Node]) -> Result<Command> {
         has_else = node.name == "else";
         arguments.finish()?;
         let is_dead = matches!(test, Test::Constant(false));
-        // Commands of an extension that this server does not have cannot be checked (RFC 5463 §4).
+        // If this server lacks an extension, it cannot check that extension's commands (RFC 5463 §4).
         if is_dead && node.tests.iter().any(asks_for_extension) {
             continue;
         }

@@ -76,7 +76,7 @@ impl Scope {
         Self { author, required: BTreeSet::new(), loops: Vec::new() }
     }
 
-    /// Requires an extension; returns `false` if it is unknown, or the author may not use it.
+    /// Enables an extension. Returns `false` if the extension is unknown, or if the author may not use it.
     pub(super) fn require(&mut self, capability: &str) -> bool {
         let is_allowed = |known: &&&str| self.author == Author::Owner || !SENDING.contains(*known);
         let known =

@@ -222,7 +222,7 @@ impl<'a> State<'a> {
         Ok(fields.iter().flat_map(read).collect())
     }
 
-    /// Returns the positions of the MIME parts in which a test reads the header.
+    /// Returns the positions of the MIME parts whose headers a test reads.
     fn parts_of(&self, source: HeaderSource) -> Range<usize> {
         let part = self.frame.part.unwrap_or(0);
         match source {
@@ -232,8 +232,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Charges the cost of searching the headers of MIME parts for `fields` field names to the script's work
-    /// limit.
+    /// Counts a search in the headers of MIME parts towards the script's work limit. `fields` is the number
+    /// of field names to search for.
     fn count_header(&mut self, source: HeaderSource, fields: usize) -> Step<()> {
         if source == HeaderSource::Message {
             return Ok(());
@@ -410,8 +410,8 @@ pub(super) fn is_mailto(method: &str) -> bool {
     rest.is_some() && method[7..].split('?').next().is_some_and(|address| address.contains('@'))
 }
 
-/// Returns the value of `spamtest`: 0 if the message was not examined, else 1 to 10, or 0 to 100 with
-/// `:percent` (RFC 5235 §2).
+/// Returns the value of `spamtest` (RFC 5235 §2). The range is 1 to 10, or 0 to 100 with `:percent`. A
+/// message that was not examined gets 0.
 fn spam_score(percent: Option<u8>, in_percent: bool) -> u8 {
     match percent.map(|percent| percent.min(100)) {
         None => 0,

@@ -47,9 +47,9 @@ pub struct PendingQuestion {
     pub script: usize,
 }
 
-/// Runs scripts in order, such as a domain's scripts before and after an account's script. Each script sees
-/// the header changes of the earlier scripts. A script runs only if the previous one kept the message, so the
-/// whole chain has at most one `keep`.
+/// Runs a chain of scripts in order. For example, an account's script runs between two scripts of its domain.
+/// Each script sees the header changes of the earlier scripts. A script runs only if the previous one kept
+/// the message. The whole chain has at most one `keep`.
 ///
 /// # Errors
 ///
@@ -188,8 +188,8 @@ impl State<'_> {
         Ok(if flow == Flow::Stop { Flow::Stop } else { Flow::Next })
     }
 
-    /// Prepares the next script. Returns whether it runs, which requires that the previous script kept the
-    /// message.
+    /// Prepares the next script, and returns whether it may run. It may run only if the previous script kept
+    /// the message.
     fn begin_script(&mut self) -> bool {
         let is_keep =
             |action: &Action| matches!(action, Action::File(one) if one.destination == Destination::Keep);

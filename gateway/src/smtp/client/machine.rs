@@ -39,7 +39,7 @@ pub struct ClientConfig {
 /// or later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The server sent a negative greeting, or rejected EHLO, HELO or LHLO with no fallback left.
+    /// The server sent a negative greeting, or it rejected EHLO, HELO or LHLO and no fallback is left.
     #[error("refused: {0}")]
     Refused(PeerReply),
     /// The server replied 421 and is closing the connection.
@@ -90,8 +90,8 @@ pub enum RecipientReply {
     Accepted(PeerReply),
     /// The server rejected the recipient or the message, temporarily or permanently.
     Refused(PeerReply),
-    /// The server rejected the recipient with 552, which is temporary: older servers send 552 when their
-    /// recipient limit is reached (RFC 5321 §4.5.3.1.10).
+    /// The server rejected the recipient with 552. This counts as temporary, because older servers send 552
+    /// when their recipient limit is reached (RFC 5321 §4.5.3.1.10).
     Deferred(PeerReply),
 }
 

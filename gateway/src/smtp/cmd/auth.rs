@@ -80,7 +80,7 @@ impl<A> Session<A> {
         self.reply(&Reply::without_enhanced(334, sasl::encode_line(&next.text)));
     }
 
-    /// Ends [`Step::Authenticate`]: the login succeeded, or `verdict` has the reply to send.
+    /// Ends [`Step::Authenticate`] with the login's result. On failure, `verdict` has the reply to send.
     pub fn authenticated(&mut self, verdict: Result<(), Reply>) {
         self.state = State::Commands;
         match verdict {

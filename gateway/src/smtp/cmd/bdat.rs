@@ -33,7 +33,7 @@ impl<A> Session<A> {
             let decoder = DataDecoder::for_chunks(self.config.line_endings());
             self.transfer = Some(Box::new(MessageReceiver::new(decoder, self.config.message_octets, now)));
         }
-        // Memory is requested at the first chunk that is not empty, which need not be the first chunk.
+        // Memory is requested at the first non-empty chunk. Empty chunks may come before it.
         let has_memory = self.transfer.as_ref().is_some_and(|transfer| transfer.granted_octets > 0);
         let ask = skipped.is_none() && !has_memory && size_octets > 0;
         self.state = State::Chunk { left_octets: size_octets, size_octets, last, skipped };

@@ -91,7 +91,7 @@ impl<A> Session<A> {
         Some(Step::AcceptMessage(Box::new(ReceivedMessage { transaction: *transaction, message, protocol })))
     }
 
-    /// Returns how many replies a message to `recipients` recipients gets (RFC 2033 §4.2).
+    /// Returns the number of replies to a message with this many recipients (RFC 2033 §4.2).
     pub(super) fn replies_to(&self, recipients: usize) -> usize {
         if self.config.role == Role::Lmtp { recipients.max(1) } else { 1 }
     }

@@ -40,9 +40,9 @@ impl<A> Session<A> {
         Some(Step::CheckRecipient(candidate))
     }
 
-    /// Ends [`Step::CheckRecipient`]: adds the recipient with the policy's data for it, or sends the policy's
-    /// rejection. An accepting `verdict` also contains the number of octets that the recipient adds to a
-    /// queue entry.
+    /// Ends [`Step::CheckRecipient`]: adds the recipient, or sends the policy's rejection. For an accepted
+    /// recipient, `verdict` contains the number of octets that the recipient adds to a queue entry, and the
+    /// policy's data for the recipient.
     pub fn recipient_checked(&mut self, candidate: RcptCommand, verdict: Result<(usize, A), Reply>) {
         self.state = State::Commands;
         let RcptCommand { path, parameters } = candidate;

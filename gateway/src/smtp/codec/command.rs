@@ -92,10 +92,10 @@ fn without_arguments(arguments: &str, command: Command) -> Result<Command, Synta
     if arguments.is_empty() { Ok(command) } else { Err(SyntaxError::Arguments("no arguments expected")) }
 }
 
-/// Parses HELO, EHLO and LHLO; `None` for other commands. Accepts any name without control characters, not
-/// only a domain or address literal: Windows sends the computer's name, such as `MÜLLER-PC`, in its own
-/// charset. The server bases no decision on the name. Characters that are not allowed in a Received field
-/// become `?`.
+/// Parses HELO, EHLO and LHLO; `None` for other commands. Accepts any name without control characters. The
+/// name need not be a domain or address literal, because Windows sends the computer's name, such as
+/// `MÜLLER-PC`, in the computer's charset. The server bases no decision on the name. Characters that are not
+/// allowed in a Received field become `?`.
 fn greeting(line: &[u8]) -> Option<Result<Command, SyntaxError>> {
     let (verb, name) = line.split_at_checked(4)?;
     let command = match verb.to_ascii_uppercase().as_slice() {

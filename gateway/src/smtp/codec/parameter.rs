@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::syntax_error::SyntaxError;
 
 /// Maximum length of ENVID as xtext. ENVID has at most 100 octets before encoding (RFC 3461 §4.4), and each
-/// octet takes up to three when it is encoded.
+/// octet is encoded as up to three octets.
 const ENVELOPE_ID_OCTETS: usize = 100 * 3;
 /// Maximum length of ORCPT with its address type, in octets (RFC 3461 §4.2).
 const ORIGINAL_RECIPIENT_OCTETS: usize = 500;

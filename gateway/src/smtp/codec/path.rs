@@ -28,8 +28,8 @@ pub enum MailDomain {
     Literal(IpAddr),
 }
 
-/// An address as SMTP defines it: a local part of 1 to 320 octets without control characters, kept unquoted,
-/// and a domain or address literal. `Display` writes the SMTP form, with quotes where required.
+/// An SMTP address: a local part, and a domain or address literal. The local part has 1 to 320 octets and no
+/// control characters, and is kept unquoted. `Display` writes the SMTP form, with quotes where required.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct SmtpAddress {
@@ -88,8 +88,8 @@ impl SmtpAddress {
         &self.domain
     }
 
-    /// Converts to a directory address; `None` for an address literal or a local part that is too long for
-    /// the directory.
+    /// Converts to a directory address. Returns `None` if the domain is an address literal, or if the local
+    /// part is too long for the directory.
     pub fn address(&self) -> Option<Address> {
         match &self.domain {
             MailDomain::Name(name) => Address::new(&self.local, name.clone()).ok(),

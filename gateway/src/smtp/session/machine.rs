@@ -221,8 +221,8 @@ impl<A> Session<A> {
         let Some(transfer) = self.transfer.as_mut().filter(|_| !input.is_empty()) else {
             return Some(Step::NeedMore);
         };
-        // An oversized message is read to its end, so that the client gets its 552 in order, but only up to a
-        // limit.
+        // An oversized message is read to its end, so that the client gets the 552 reply when it expects one.
+        // The amount that is read in this way is limited.
         let length = input.len().min(transfer.readable_octets());
         if length == 0 {
             let transaction = self.transaction.take();
@@ -339,7 +339,7 @@ impl<A> Session<A> {
         self.counts.idle_commands >= JUNK_COMMANDS
     }
 
-    /// Returns a message that was refused since the last call.
+    /// Returns the message that the session has refused since the last call, if any.
     pub fn take_refused(&mut self) -> Option<Box<RefusedMessage<A>>> {
         self.refused.take()
     }

@@ -22,8 +22,9 @@ pub(crate) struct MessageReceiver {
     pub(crate) refusal: Option<Reply>,
     received_octets: u64,
     last_block: Instant,
-    /// Deadline that enforces the minimum transfer rate. Each received octet extends it, but never to more
-    /// than [`MESSAGE_TIMEOUT`] from now, so a client cannot start fast and then send slowly.
+    /// Deadline that enforces the minimum transfer rate. Each received octet extends the deadline, but never
+    /// beyond [`MESSAGE_TIMEOUT`] from now. This cap keeps a client from saving up time with a fast start and
+    /// then sending slowly.
     rate_deadline: Instant,
     limit_octets: usize,
 }
@@ -53,8 +54,8 @@ impl MessageReceiver {
         }
     }
 
-    /// Returns how much memory to reserve before any data arrives: the declared size, up to a limit, or else
-    /// the size of a small message. More is reserved as data arrives.
+    /// Returns how much memory to reserve before any data arrives. This is the declared size, up to a limit.
+    /// Without a declared size, it is the size of a small message. More is reserved as data arrives.
     pub(crate) fn initial_memory(&self, declared_octets: Option<u64>) -> usize {
         let declared = declared_octets.and_then(|octets| usize::try_from(octets).ok());
         let first =

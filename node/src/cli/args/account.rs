@@ -103,8 +103,7 @@ pub enum AccountCommand {
         #[arg(long)]
         repair: bool,
     },
-    /// Show whether an account has a second factor, or remove the second factor if the user has lost the
-    /// phone
+    /// Show whether an account has a second factor, or remove the second factor after a phone was lost
     SecondFactor {
         /// Address of the account
         address: Address,
@@ -130,7 +129,7 @@ pub enum AccountCommand {
         /// Begin the hold, with a note such as the name of a case
         #[arg(long, value_name = "TEXT", conflicts_with = "release")]
         reason: Option<String>,
-        /// End the hold. The mail that it has kept is deleted permanently within 16 days
+        /// End the hold. The mail that the hold has kept is deleted permanently within 16 days
         #[arg(long)]
         release: bool,
     },

@@ -18,7 +18,8 @@ pub struct ApplyArgs {
     /// list under [domains]
     #[arg(long)]
     pub prune: bool,
-    /// Also delete the accounts of those domains that are not in the files, with all their mail
+    /// Also delete accounts that are not in the files, with all their mail. Applies only to the domains that
+    /// the files list under [domains]
     #[arg(long, requires = "prune")]
     pub prune_accounts: bool,
 }

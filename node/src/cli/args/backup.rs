@@ -56,7 +56,7 @@ pub struct BackupRestoreArgs {
     /// Use the last backup made at or before this time: 2027-01-31T14:00 (UTC), or an age such as 3d
     #[arg(long, value_name = "TIME")]
     pub at: Option<Moment>,
-    /// Restore all messages, not only missing ones, into mailboxes below this one, such as Restored
+    /// Restore below this mailbox, such as Restored. All messages are then restored, not only missing ones
     #[arg(long, value_name = "MAILBOX")]
     pub into: Option<String>,
 }

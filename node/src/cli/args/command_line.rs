@@ -153,8 +153,8 @@ pub enum Command {
         /// Address to resolve
         address: Address,
     },
-    /// Write the text of the PDF file or office document on the standard input. The server starts this command to
-    /// index attachments
+    /// Read a PDF file or office document from standard input, and print its text. The server starts this
+    /// command to index attachments
     #[command(hide = true)]
     DocumentText,
 }

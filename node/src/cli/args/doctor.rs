@@ -14,8 +14,7 @@ pub struct DoctorArgs {
     /// Let the server run its daily checks now, and store the result
     #[arg(long, group = "mode", conflicts_with = "domains")]
     pub store: bool,
-    /// Accept the finding with this id. It then does not count as a problem until the value that was found
-    /// changes
+    /// Accept the finding with this id. It no longer counts as a problem, unless the observed value changes
     #[arg(long, group = "mode", value_name = "ID")]
     pub accept: Option<String>,
     /// Why the finding is accepted

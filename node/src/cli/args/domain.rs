@@ -30,7 +30,7 @@ pub enum DomainCommand {
         /// Accept the domain's mail and relay it to the server that hosts its mailboxes: HOST or HOST:PORT
         #[arg(long, value_name = "HOST[:PORT]")]
         relay_to: Option<RelayTarget>,
-        /// File with the addresses that exist on that server, one on each line; `-` reads standard input
+        /// File with the valid addresses of the --relay-to server, one per line; `-` reads standard input
         #[arg(long, value_name = "FILE", requires = "relay_to")]
         recipients: Option<PathBuf>,
         /// Accept mail for every address, even if it does not exist on the server that hosts the mailboxes
@@ -170,8 +170,8 @@ pub struct DomainChanges {
     /// mail
     #[arg(long, value_enum, value_name = "ACTION")]
     pub dmarc_fail: Option<FailureChoice>,
-    /// Action for incoming mail that claims to be from a domain of this system, but that neither SPF nor DKIM
-    /// confirms
+    /// Action for incoming mail that claims to be from a domain of this system, if neither SPF nor DKIM
+    /// confirms the claim
     #[arg(long, value_enum, value_name = "ACTION")]
     pub own_domain_unauthenticated: Option<FailureChoice>,
     /// Spam score at or above which incoming mail is junk, from 1 to 100; "default" for the server's setting
@@ -208,7 +208,7 @@ pub struct DomainChanges {
     /// Let each account create this many aliases for itself, up to 200
     #[arg(long, value_name = "NUMBER")]
     pub personal_aliases: Option<u32>,
-    /// Send a copy of all mail from and to its accounts to this address, for an archive
+    /// Address of an archive. It gets a copy of all mail that the domain's accounts send or receive
     #[arg(long, value_name = "ADDRESS", conflicts_with = "no_journal")]
     pub journal: Option<TypedAddress>,
     /// Send no copies to an archive

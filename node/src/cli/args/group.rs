@@ -60,7 +60,7 @@ pub enum GroupCommand {
 pub struct GroupChanges {
     /// Address of the group
     pub address: Address,
-    /// Display name of the group, which members see
+    /// Display name of the group, shown to its members
     #[arg(long)]
     pub name: Option<String>,
     /// Replace the group's owners with these addresses

@@ -27,7 +27,7 @@ pub enum ImportCommand {
         what: ImportArgs,
         /// File or folder
         path: PathBuf,
-        /// How the file quotes message lines that begin with "From "
+        /// How the file escapes message lines that begin with "From "
         #[arg(long, value_enum, default_value = "rd")]
         quoting: Quoting,
         /// Mailbox that receives the messages. Default: for each file, a mailbox with the file's name
@@ -79,7 +79,7 @@ pub struct ImportArgs {
     /// Leave out this folder and those below it; can be repeated. Write the name as --dry-run shows it
     #[arg(long, value_name = "FOLDER")]
     pub exclude: Vec<String>,
-    /// Show folders and number of new messages, and copy nothing
+    /// Show the folders and the number of new messages, without copying anything
     #[arg(long)]
     pub dry_run: bool,
 }

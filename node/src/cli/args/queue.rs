@@ -19,13 +19,13 @@ pub enum QueueCommand {
     },
     /// Count queued messages
     Counts,
-    /// Suspend delivery of a message, or of all that match
+    /// Suspend delivery of a message, or of all matching messages
     Hold(QueueSelection),
-    /// Resume delivery of a held message, or of all that match
+    /// Resume delivery of a held message, or of all matching messages
     Release(QueueSelection),
-    /// Retry delivery of a message now, or of all that match
+    /// Immediately retry delivery of a message, or of all matching messages
     Retry(QueueSelection),
-    /// Send a message, or all that match, to another address instead of its waiting recipients
+    /// Replace the waiting recipients of a message, or of all matching messages, with another address
     Redirect {
         /// New address, or a domain. With a domain, each recipient keeps the part before the "@"
         #[arg(long, value_name = "ADDRESS")]
@@ -34,7 +34,7 @@ pub enum QueueCommand {
         #[command(flatten)]
         selected: QueueSelection,
     },
-    /// Delete a message, or all that match, from the queue without a bounce to the sender
+    /// Delete a message, or all matching messages, from the queue. The sender gets no bounce
     Cancel(QueueSelection),
 }
 

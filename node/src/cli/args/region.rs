@@ -25,8 +25,8 @@ pub enum RegionCommand {
         #[arg(long, value_name = "FILE")]
         authority: Option<PathBuf>,
     },
-    /// Add the mail that only the former primary region accepted after this region was promoted. Can be
-    /// repeated
+    /// After this region was promoted, add the mail that exists only in the former primary region. Can be run
+    /// repeatedly
     Merge {
         /// Data folder of a stopped node of the former primary region, copied to this machine
         #[arg(value_name = "FOLDER")]

@@ -52,7 +52,7 @@ pub enum SieveCommand {
         /// Make it the active script
         #[arg(long)]
         activate: bool,
-        /// Make it the domain's script that runs after the scripts of the domain's accounts
+        /// Activate it as a domain script that runs after the accounts' own scripts
         #[arg(long, conflicts_with = "activate")]
         activate_after: bool,
     },
@@ -63,7 +63,7 @@ pub enum SieveCommand {
         owner: ScriptOwner,
         /// Name of the script. Without a name, no script is active
         name: Option<String>,
-        /// Choose the domain's script that runs after the scripts of its accounts, if those keep the message
+        /// Choose the domain script that runs after an account's script, if that script keeps the message
         #[arg(long)]
         after: bool,
     },

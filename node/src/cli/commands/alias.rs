@@ -50,7 +50,7 @@ impl ApiCommands {
         }
     }
 
-    /// Creates those aliases in a file that do not exist yet. Reports invalid lines.
+    /// Creates the aliases that a file lists, and skips existing aliases. Reports invalid lines.
     async fn import_aliases(&self, file: &Path) -> anyhow::Result<()> {
         let (mut made, mut existed, mut rejected) = (0, 0, RejectedLines::default());
         for AliasLine { number, alias } in aliases::read(open(file)?)? {
@@ -101,7 +101,7 @@ impl ApiCommands {
         // not stop receiving its mail.
         if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
             bail!(
-                "{address} is an account in use: `sterna account set` lets it forward its mail without a copy"
+                "{address} is an account in use. To forward its mail without a copy, use `sterna account set`"
             );
         }
         let change =

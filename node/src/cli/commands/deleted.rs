@@ -61,7 +61,8 @@ impl ApiCommands {
             found.retain(|mailbox| mailbox.name == *name);
             if found.is_empty() {
                 bail!(
-                    "{name} has no deleted messages: `sterna account deleted {address}` lists those that do"
+                    "mailbox {name} has no deleted messages. To list the mailboxes that have some, run \
+                     `sterna account deleted {address}`"
                 );
             }
         }

@@ -126,7 +126,7 @@ impl ApiCommands {
         let mut last = self.client.get("/checks/last").await?;
         anyhow::ensure!(
             !last["started"].is_null(),
-            "no result is stored yet: `sterna doctor --store` makes one"
+            "no result is stored yet: run `sterna doctor --store` first"
         );
         last["findings"] = self.last_findings(names).await?.into();
         let findings = Vec::<Finding>::deserialize(&last["findings"])?;

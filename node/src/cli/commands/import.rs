@@ -85,7 +85,7 @@ impl ApiCommands {
         let Some(first) = part.lines.first() else { return Ok(()) };
         let answer = self.client.call(Method::POST, "/accounts/import", Some(&part.accounts)).await;
         let answer = answer.with_context(|| {
-            format!("import stopped: accounts from line {first} on may be missing. Fix the cause and run the command again, existing accounts are skipped")
+            format!("import stopped: accounts from line {first} on may be missing. Fix the cause and run the command again; existing accounts are skipped")
         })?;
         let WithPropagation { what: ImportView { made, existed, refused }, in_force } =
             WithPropagation::deserialize(answer)?;

@@ -95,9 +95,9 @@ impl ApiCommands {
 }
 
 /// Returns the access control entries to set on a folder, in order. When a folder's list is first changed,
-/// the folder gets a copy of its parent's list. Entries that the import has set on the parent are therefore
-/// removed from the folder again, unless they are wanted there too. Other entries stay, because they were
-/// made on this server.
+/// the folder gets a copy of its parent's list. That copy includes the entries that the import has set on the
+/// parent. These entries are removed from the folder, unless the folder should have them too. Other entries
+/// stay, because they were made on this server.
 fn changes(
     stored: Option<&Entries>,
     inherited: Option<&Entries>,

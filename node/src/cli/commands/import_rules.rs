@@ -75,8 +75,8 @@ impl ApiCommands {
         Ok(warnings)
     }
 
-    /// Stores the script. Activates it if it is new, needs no review, and no other script is active. Returns
-    /// a warning if the stored script is kept instead, or if another script stays active.
+    /// Stores the script. A new script that needs no review is activated, unless another script is active.
+    /// Returns a warning if an existing script is not replaced, or if another script stays active.
     async fn store_rules(
         &self,
         path: &str,

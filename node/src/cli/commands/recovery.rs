@@ -29,8 +29,8 @@ pub(in crate::cli) async fn recover(
     let remains = shown_remains(config, "run this on a node that was a voter", output).await?;
     if !is_accepted {
         output.say(
-            "Later entries that only other voters have would be lost. If a majority of the voters cannot be \
-             recovered, run this with --accept-loss on the node that has the most entries.",
+            "Later entries that exist only on other voters would be lost. If a majority of the voters cannot \
+             be recovered, run this with --accept-loss on the node that has the most entries.",
         )?;
         return Ok(());
     }
@@ -60,7 +60,7 @@ pub(in crate::cli) async fn promote(
         output.say(format!(
             "With --accept-loss region {region} becomes the primary one. Data that this node has not copied \
              yet is lost, so do this only if the old primary region will not return. If several standbys \
-             are left, run it on the one with the most entries."
+             are left, promote the standby with the most entries."
         ))?;
         return Ok(());
     }
@@ -69,9 +69,9 @@ pub(in crate::cli) async fn promote(
         output.say("Message bodies are read from standby.bodies and stored there from now on.")?;
     }
     output.say(format!(
-        "Region {region} is the primary one now, with this node alone. Start it: it also delivers the mail that it has \
-         held. Then join other nodes with empty data folders. Never start the nodes of the old primary region with their \
-         old data folders."
+        "Region {region} is the primary one now, with this node alone. Start this node. It also delivers the \
+         mail that it has held. Then join other nodes with empty data folders. Never start the nodes of the \
+         old primary region with their old data folders."
     ))?;
     Ok(())
 }

@@ -81,8 +81,7 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
             0 => Finding::new(STANDBY, "messages without bodies", State::Ok, "none"),
             missing => {
                 let text = format!("{missing}: their bodies are only in the primary region");
-                // It takes a few seconds until the body of a new message is copied, so a short lag is not a
-                // problem.
+                // The body of a new message is copied after a few seconds, so a short lag is not a problem.
                 let is_new =
                     drill.bodies_age_seconds.is_some_and(|age| age < STANDBY_COPY_AGE_ALARM.as_secs());
                 let state = if is_new { State::Ok } else { State::Problem };

@@ -43,7 +43,7 @@ impl ApiCommands {
         self.output.say(format!("Queue:    {}.", counts(queued)))?;
         for missing in &missing_accounts {
             self.output.warn(format!(
-                "{} does not exist here: {} messages stay in the folder. Create the account and repeat this to add them",
+                "{} does not exist here: {} messages stay in the folder. To add them, create the account and merge again",
                 missing.account, missing.messages
             ))?;
         }

@@ -82,7 +82,7 @@ impl ApiCommands {
     async fn activate(&self, owner: &ScriptOwner, name: Option<String>, after: bool) -> anyhow::Result<()> {
         let (whose, path) = match owner {
             ScriptOwner::Account(_) if after => {
-                return Err(anyhow!("only a script of a domain can run after those of accounts"));
+                return Err(anyhow!("only a script of a domain can run after the accounts' scripts"));
             }
             ScriptOwner::Account(address) => (address.to_string(), at_owner(owner, "active-script")),
             ScriptOwner::Domain(domain) => {

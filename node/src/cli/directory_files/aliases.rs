@@ -112,9 +112,9 @@ fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
     lines
 }
 
-/// Returns whether the old server passes mail for this target to a program. Such targets are
-/// `ann#example.org@…` for PostfixAdmin's automatic replies, and the addresses by which mailcow discards mail
-/// or trains its spam filter.
+/// Returns whether the old server passes mail for this target to a program. PostfixAdmin uses targets such as
+/// `ann#example.org@…` for automatic replies. mailcow uses special addresses to discard mail and to train
+/// its spam filter.
 fn is_program(alias: &str, target: &str) -> bool {
     let target = target.to_lowercase();
     target.starts_with(&format!("{}@", alias.to_lowercase().replace('@', "#"))) && alias.contains('@')

@@ -1,5 +1,5 @@
-//! Reads import files with accounts and aliases in the forms in which people save them: with byte order
-//! marks, in UTF-16, with semicolons, with titles above the header.
+//! Reads import files with accounts and aliases. Accepts common variations: byte order marks, UTF-16,
+//! semicolons as separators, and titles above the header.
 //!
 //! Reading order: `utf8` (the encoding), `table` (CSV), `quota` (sizes), `account_line`, `ldif`, `accounts`, `aliases`,
 //! `recipients`.

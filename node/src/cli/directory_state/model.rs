@@ -173,7 +173,7 @@ impl TryFrom<QuotaText> for Quota {
             QuotaText::Text(text) => text.parse::<Octets>()?.0,
         };
         match octets {
-            0 => Err("a quota of 0 would reject all mail: for no limit leave it out".into()),
+            0 => Err("a quota of 0 would reject all mail: for no limit, leave out the quota".into()),
             _ => Ok(Self(octets)),
         }
     }

@@ -76,7 +76,7 @@ pub(super) struct Removal {
     pub(super) accounts: bool,
 }
 
-/// Returns the steps that turn `current` into `wanted`, and the number of accounts that are kept although
+/// Returns the steps that turn `current` into `wanted`. Also returns how many accounts are kept although
 /// `wanted` does not list them.
 pub(super) fn plan(
     current: &DirectoryState,
@@ -121,8 +121,8 @@ pub(super) fn plan(
     Ok((steps, kept.len()))
 }
 
-/// Fails if the files list an account under the address that it had before it was renamed. Applying the files
-/// would create an empty account, and might delete the renamed one.
+/// Fails if the files list a renamed account under its old address. Applying the files would create an empty
+/// account, and might delete the renamed account.
 fn check_not_renamed(current: &DirectoryState, wanted: &DirectoryState) -> anyhow::Result<()> {
     for old in wanted.accounts.keys() {
         if let Some(targets) = current.aliases.get(old)

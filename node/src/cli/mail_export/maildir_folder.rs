@@ -74,8 +74,8 @@ impl MaildirFolder {
         self.path.join(format!("sterna-retry-{}", self.uid_validity))
     }
 
-    /// Makes the next export resume at the first message that fails. Call it in the order of the UIDs, and
-    /// before writing later messages, because the export can be interrupted.
+    /// Records a failed message, so that the next export resumes at the first failure. Call this method in
+    /// UID order. Call it before writing later messages, because the export can be interrupted.
     pub(super) fn record_failure(&mut self, uid: u32) -> anyhow::Result<()> {
         if std::mem::replace(&mut self.has_failed, true) {
             return Ok(());

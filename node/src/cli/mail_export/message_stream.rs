@@ -22,7 +22,7 @@ impl MessageStream {
         Self { body, pending: BytesMut::new(), left: 0 }
     }
 
-    /// Returns the next message, whose text [`Self::text`] returns; `None` after the last one.
+    /// Returns the next message, or `None` after the last message. Read its text with [`Self::text`].
     pub(super) async fn next(&mut self) -> anyhow::Result<Option<ExportedMessageView>> {
         while self.text().await?.is_some() {}
         loop {

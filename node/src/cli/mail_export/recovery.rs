@@ -1,6 +1,6 @@
 //! `sterna bodies recover`: writes the mail of a bucket into Maildirs. Needs the cluster key, but no
-//! metadata. Without metadata, account names, mailbox names and flags are lost, and some messages that were
-//! deleted shortly before the metadata was lost reappear.
+//! metadata. Account names, mailbox names and flags cannot be recovered. Messages may reappear if they were
+//! deleted shortly before the loss of the metadata.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -118,8 +118,8 @@ async fn write(
     Ok(())
 }
 
-/// Returns the Maildir and the folder in it for each mailbox that contains the message. Returns nothing for
-/// deleted messages and for parts of the search index.
+/// For each mailbox that contains the message, returns the Maildir and the folder to write to. Returns
+/// nothing for deleted messages and for parts of the search index.
 fn places(owners: &[Owner]) -> Vec<(String, PathBuf)> {
     let without_account = || (WITHOUT_ACCOUNT.to_owned(), PathBuf::new());
     let place = |owner: &Owner| match owner {

@@ -1,10 +1,10 @@
 //! Finds out which messages of a folder are new to the account.
 //!
 //! Each copy of a message has an id, which is a hash of its mailbox, its text, and the number of earlier
-//! messages with the same text. So a message has the same id whether it comes from a file or by IMAP, and
-//! even after the source has renumbered all messages. Real duplicates in a folder get different ids, so all
-//! of them are imported. The id that the source gives to a message is stored too, so that a later import can
-//! skip the message without reading its text.
+//! messages with the same text. The id is therefore the same whether the message comes from a file or by
+//! IMAP. It also stays the same if the source renumbers its messages. Real duplicates in a folder get
+//! different ids, so all of them are imported. The source's own id for a message is stored too, so that a
+//! later import can skip the message without reading its text.
 
 use std::collections::HashMap;
 

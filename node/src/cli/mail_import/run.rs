@@ -190,7 +190,7 @@ impl Import<'_> {
 
     async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
         self.totals.existed += amount.known;
-        // Only the first import subscribes a mailbox or creates an empty one, so that a later import does not
+        // Only the first import subscribes to mailboxes and creates empty mailboxes. A later import must not
         // bring back a subscription or mailbox that the user has removed.
         let is_first = amount.known == 0;
         let new = NewMailboxView {

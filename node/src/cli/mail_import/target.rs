@@ -51,7 +51,7 @@ impl<'a> Target<'a> {
         Ok(page.items)
     }
 
-    /// Creates the mailbox if it does not exist, subscribes to it, or both, as `new` specifies.
+    /// Creates a missing mailbox, subscribes to the mailbox, or does both. `new` selects the actions.
     pub(super) async fn create(&self, new: &NewMailboxView) -> anyhow::Result<()> {
         let path = format!("{}/mailboxes", self.path);
         let _: Value = persist(async || self.client.call(Method::POST, &path, Some(new)).await).await?;
