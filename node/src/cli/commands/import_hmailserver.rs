@@ -48,7 +48,7 @@ impl ApiCommands {
             _ if backup.public_folders.is_empty() => {}
             Some(address) => results.public_folders((&backup, &domains), &address, &data).await?,
             None => {
-                self.output.warn("not imported: public folders: choose a mailbox with --public-folders")?
+                self.output.warn("not imported: public folders: name their mailbox with --public-folders")?
             }
         }
         if self.output.json {
