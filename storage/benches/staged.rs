@@ -21,7 +21,7 @@ const LOG_FILE_OCTETS: u64 = (32 << 20) / 10;
 const BATCH: u64 = 1_000;
 /// Number of writers during the measurement. Each commits every 20 ms.
 const WRITERS: u64 = 10;
-/// How long commits are measured.
+/// Duration of the measurement.
 const MEASURED: Duration = Duration::from_secs(240);
 const STEP: Duration = Duration::from_secs(10);
 

@@ -34,11 +34,11 @@ pub struct LastRun {
     pub started_in_store: Timestamp,
     /// The node that ran it; `None` outside a cluster.
     pub node: Option<u64>,
-    /// Number of domains and alias domains that it checked.
+    /// Number of domains and alias domains that the run checked.
     pub domains: u64,
 }
 
-/// The findings about one domain, mail host or the server.
+/// The findings about one subject: a domain, a mail host or the server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubjectFindings {
     /// The domain, mail host or server that was checked.
@@ -114,7 +114,7 @@ impl DoctorStore {
         self.database.now().await
     }
 
-    /// Returns the lease of the node that runs the checks. The arguments are those of [`Lease::new`].
+    /// Returns the lease of the node that runs the checks. For the arguments, see [`Lease::new`].
     pub fn lease(&self, node_id: Option<u64>, single_node: bool) -> Lease {
         Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
     }

@@ -25,7 +25,8 @@ pub enum Error {
     /// The named object does not have the revision that the caller expects. Read it again.
     #[error("{0} has changed since it was read")]
     Changed(Cow<'static, str>),
-    /// Another transaction changed what this one read. [`crate::kv::Database::run`] retries by itself.
+    /// Another transaction changed data that this transaction read. [`crate::kv::Database::run`] retries
+    /// automatically.
     #[error("transaction conflict")]
     Conflict,
     /// The engine no longer keeps the transaction's read version. Retry.

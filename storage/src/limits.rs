@@ -8,7 +8,7 @@ use std::time::Duration;
 pub const MAILBOX_NAME_OCTETS: usize = 1_000;
 /// Deepest mailbox hierarchy, in levels. Limits how many parents one CREATE makes.
 pub const MAILBOX_NAME_LEVELS: usize = 32;
-/// Maximum mailboxes of an account. Renaming all of them fits one transaction.
+/// Maximum mailboxes of an account. One transaction can rename all of them.
 pub const MAILBOXES_PER_ACCOUNT: usize = 5_000;
 /// Maximum mailboxes of an account, including deleted ones whose messages are still retained.
 pub const MAILBOXES_RETAINED: usize = 20_000;
@@ -29,12 +29,12 @@ pub const METADATA_ENTRIES: usize = 100;
 pub const METADATA_OCTETS: usize = 1 << 20;
 /// Maximum octets of one annotation. It is stored as a single value.
 pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
-/// A mailbox with fewer unused UIDs than this gets a new UIDVALIDITY. The margin is far larger than the
-/// number of UIDs that the mailbox can use up before a background task has renumbered it.
+/// A mailbox with fewer unused UIDs than this gets a new UIDVALIDITY. A background task renumbers the
+/// mailbox. The margin is far larger than the number of UIDs that the mailbox can use up in the meantime.
 pub const UIDS_LEFT: u32 = 1 << 24;
 /// Maximum keywords of a mailbox. The keyword table is stored as a single value.
 pub const KEYWORDS_PER_MAILBOX: usize = 1_000;
-/// Maximum keywords of one message. Whenever one of them changes, all of them are sent to clients.
+/// Maximum keywords of one message. Whenever one keyword changes, the whole list is sent to clients.
 pub const KEYWORDS_PER_MESSAGE: usize = 100;
 /// Maximum total octets of a mailbox's keywords, so that their table fits one value.
 pub const KEYWORDS_OCTETS: usize = 80_000;
@@ -51,18 +51,20 @@ pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
 pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
 /// Commits to a mailbox between two checks of its change log.
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
-/// Maximum commits in a mailbox's change log. For older states QRESYNC returns a superset.
+/// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
+/// superset of the changes.
 pub const CHANGE_LOG_COMMITS: usize = 16 * 1024;
 /// A view that lags by more than this many commits reloads the whole mailbox.
 pub const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
-/// A mailbox with at least this many messages gets a checkpoint. Reading fewer records takes a millisecond.
+/// A mailbox with at least this many messages gets a checkpoint. A smaller mailbox needs none, because
+/// reading all its records takes only a millisecond.
 pub const CHECKPOINT_MESSAGES: u32 = 1024;
 /// UIDs per part of a checkpoint; a change rewrites one part. A part takes about 20 octets if its messages
 /// never changed, and 16 KiB if each message has its own flags and MODSEQ. Smaller in unit tests, so that
 /// small mailboxes have several parts.
 pub const CHECKPOINT_PART_UIDS: u32 = if cfg!(test) { 8 } else { 4096 };
-/// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. A part exceeds it only if it has
-/// thousands of different keyword sets, or in some unit tests.
+/// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. Outside unit tests, only a part with
+/// thousands of different keyword sets exceeds this limit.
 pub const CHECKPOINT_PART_OCTETS: usize = if cfg!(test) { 48 } else { 90_000 };
 /// Maximum parts of a checkpoint written in one transaction: 1 MB at most.
 pub const CHECKPOINT_STEP_PARTS: usize = 64;
@@ -71,7 +73,7 @@ pub const CHECKPOINT_CHECK_COMMITS: u64 = 256;
 /// New messages between two checks of the checkpoint.
 pub const CHECKPOINT_CHECK_MESSAGES: u32 = 1024;
 /// A checkpoint is renewed after at most this many commits, whatever the size of the mailbox. Replaying that
-/// many takes some milliseconds. It is far below [`VIEW_CATCH_UP_COMMITS`].
+/// many commits takes some milliseconds. This limit is far below [`VIEW_CATCH_UP_COMMITS`].
 pub const CHECKPOINT_BEHIND_COMMITS: u64 = 2 * 1024;
 /// A checkpoint of n messages is renewed after n / `CHECKPOINT_MESSAGES_A_COMMIT` commits. That costs at most
 /// about 1,300 octets written per commit.
@@ -93,8 +95,8 @@ pub const VIEW_MESSAGE_OCTETS: u64 = 16;
 pub const VIEW_KEYWORD_OCTETS: u64 = 64;
 /// Maximum commit deltas that a view holds while an earlier one is missing.
 pub const VIEW_PENDING_PUSHES: usize = 64;
-/// Maximum time between two checks for other nodes' changes while sessions wait for them, in case a watch
-/// does not fire.
+/// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
+/// watch does not fire.
 pub const VIEW_WATCH_LONGEST: Duration = Duration::from_secs(60);
 /// Delay before the next check after the store was unavailable.
 pub const VIEW_WATCH_BACKOFF: Duration = Duration::from_secs(1);
@@ -123,8 +125,8 @@ pub const TRANSFER_STEP_MESSAGES: usize = 500;
 pub const BULK_INSERT_UID_GAP: u32 = 1 << 16;
 /// MODSEQs (of 2^63) reserved for commits that happen during a bulk insert.
 pub const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
-/// UIDs (of 2^32) that a mailbox skips after a data loss. This is more than the lost commits can have
-/// assigned, even with very large copies, each of which leaves a gap of [`BULK_INSERT_UID_GAP`].
+/// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
+/// UIDs, even though each very large COPY leaves a gap of [`BULK_INSERT_UID_GAP`].
 pub const SKIPPED_UIDS: u32 = 1 << 24;
 /// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. No mailbox
 /// gets that far in normal use, so the higher bits show whether a MODSEQ is older than the last loss.
@@ -145,8 +147,8 @@ pub const DELIVERIES_WAITING: usize = 4_096;
 /// Maximum octets of deliveries queued for one mailbox: about as much as the mailbox commits in a few
 /// seconds.
 pub const DELIVERIES_WAITING_OCTETS: usize = 64 << 20;
-/// Number of new messages that makes a mailbox due for indexing. Fewer messages can be searched without the
-/// index in a few milliseconds.
+/// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
+/// without the index takes only a few milliseconds.
 pub const INDEX_DUE_MESSAGES: u32 = 256;
 /// Maximum messages in one part of the search index. An open part uses about 300 octets per message.
 pub const INDEX_PART_MESSAGES: u32 = 16 * 1024;
@@ -168,19 +170,19 @@ pub const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
 pub const INDEX_EXPUNGED_DAYS: u32 = 30;
 /// Maximum messages that a background worker handles in one transaction, writing about 400 octets for each.
 pub const DEFERRED_STEP_MESSAGES: usize = 1_000;
-/// Maximum mailboxes that a node purges of expunged messages concurrently. All purges of one day become
+/// Maximum mailboxes in which a node purges expunged messages at the same time. All purges of one day become
 /// due at the same midnight.
 pub const PURGES_CONCURRENCY: usize = 8;
 /// Maximum deferred tasks that a worker reads at once.
 pub const DEFERRED_ITEMS: usize = 256;
-/// Retention of a delivery's result under its operation id, counted from the delivery's commit, not from the
-/// message's arrival. It must last until the queue has recorded the recipient as delivered, which normally
-/// takes seconds. A delivery that is repeated after this time stores a second copy.
+/// How long a delivery's result is kept under its operation id. The time counts from the delivery's commit,
+/// not from the message's arrival. The result must be kept until the queue has recorded the recipient as
+/// delivered, which normally takes seconds. A delivery that is repeated after this time stores a second copy.
 pub const DELIVERY_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Age at which an unfinished bulk insert is rolled back.
 pub const BULK_INSERT_LIFE: Duration = Duration::from_secs(15 * 60);
-/// Maximum records read in one step of a listing. Limits memory, and lets a slow reader outlast a
-/// transaction.
+/// Maximum records read in one step of a listing. Reading in steps limits memory, and allows a slow reader to
+/// take longer than a transaction's lifetime.
 pub const LISTING_STEP_RECORDS: usize = 512;
 /// Size at which one step of a listing ends, in octets.
 pub const LISTING_STEP_OCTETS: usize = 512 * 1024;
@@ -196,14 +198,15 @@ pub const VALUE_OCTETS: usize = 100_000;
 pub const TRANSACTION_OCTETS: usize = 10_000_000;
 /// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
 pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
-/// Interval at which each node syncs the store clock. If the last node stops, the time since its last sync is
-/// lost, and mail that arrived meanwhile waits that much longer.
+/// Interval at which each node syncs the store clock. If the last node stops, the store clock loses the time
+/// since that node's last sync. Mail that arrived after that sync then waits longer by the lost time.
 pub const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
-/// The store clock is written only if it is this far behind. So it is written once every few seconds, however
-/// many nodes sync it.
+/// The store clock is written only if the stored time is at least this far behind. It is therefore written
+/// once every few seconds, regardless of the number of nodes.
 pub const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
-/// Maximum time by which a process extrapolates the store clock without a sync; then the clock stops. This
-/// keeps a jump of the monotonic clock, as after a migration of the machine, from expiring data.
+/// Maximum time by which a process extrapolates the store clock without a sync. After that, the clock stops.
+/// The monotonic clock can jump, for example when the machine is migrated. With this limit, such a jump does
+/// not make data expire.
 pub const CLOCK_MAX_EXTRAPOLATION: Duration = Duration::from_secs(60);
 /// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
 /// `Overloaded`.
@@ -227,11 +230,11 @@ pub const RANGE_CHUNK_OCTETS: usize = 128 * 1024;
 pub const WATCHED_KEYS: usize = 100_000;
 /// Longest prefix of a cluster's keys in FoundationDB, in octets. Each write contains it up to three times.
 pub const FOUNDATIONDB_PREFIX_OCTETS: usize = 32;
-/// Timeout of a read from FoundationDB. Waiting longer is pointless, because the read version has expired.
+/// Timeout of a read from FoundationDB. Waiting longer is pointless: by then the read version has expired.
 pub const FOUNDATIONDB_READ_TIMEOUT: Duration = TRANSACTION_LIFETIME;
 /// Timeout of a commit to FoundationDB. Longer than a FoundationDB recovery (a few seconds), and shorter than
-/// client timeouts. It exceeds a read version's lifetime, so a transaction that read anything cannot commit
-/// after it has timed out.
+/// client timeouts. The timeout also exceeds a read version's lifetime. If a transaction has read anything,
+/// its commit therefore cannot take effect after the timeout.
 pub const FOUNDATIONDB_COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(FOUNDATIONDB_COMMIT_TIMEOUT.as_secs() > TRANSACTION_LIFETIME.as_secs());
 /// Maximum backoff after a conflict. The backoff is exponential, with jitter.
@@ -251,8 +254,9 @@ pub const DIRECTORY_CACHE_OCTETS: u64 = 64 << 20;
 pub const ACCOUNT_NOTIFIER_SHARDS: usize = 256;
 /// Interval at which a node polls for directory changes. A watch is only a hint.
 pub const DIRECTORY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum time since the last successful poll for directory changes. A node that is further behind (it was
-/// suspended, or the store is slow) bypasses its cache and reads the store. Clients' timeouts are longer.
+/// How long a node trusts its cache after the last successful poll for directory changes. After that, the
+/// node reads the store instead. This can happen if the node was suspended or the store is slow. Clients'
+/// timeouts are longer than this time.
 pub const DIRECTORY_CACHE_TRUSTED: Duration = Duration::from_secs(10);
 /// Delay before the directory's change log is read again after a failure.
 pub const DIRECTORY_FOLLOW_RETRY: Duration = Duration::from_millis(200);
@@ -278,7 +282,7 @@ pub const OBSERVATION_DAYS: u32 = 2;
 /// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
 /// the change log.
 pub const RELAY_RECIPIENTS_BATCH: usize = 500;
-/// Maximum targets of one alias, and addresses that one account forwards to. Longer lists need mailing list
+/// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
 /// software.
 pub const ALIAS_TARGETS: usize = 500;
 /// Maximum members of a group. A message to the group is sent to a few dozen members at a time.
@@ -289,10 +293,9 @@ pub const GROUP_MEMBERS_BATCH: usize = 500;
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
 /// Longest time that can be configured for keeping messages in Junk and Trash, in days.
 pub const TRASH_DAYS: u32 = 3650;
-/// A member of a mailing list gets no more mail once list mail to it has failed permanently on this many
-/// days.
+/// A member of a mailing list is suspended after permanent delivery failures on this many different days.
 pub const LIST_BOUNCE_DAYS: u32 = 5;
-/// A member's count of days with failures is reset once its mail has not failed for this long.
+/// A member's count of days with failures is reset after this much time without a failure.
 pub const LIST_BOUNCE_MEMORY: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Longest local part of a mailing list's address, in octets. It leaves room for the token that the list's
 /// return paths add.
@@ -312,12 +315,12 @@ pub const APP_PASSWORDS: usize = 50;
 /// After this many consecutive wrong codes of a second factor, no code is accepted for
 /// [`SECOND_FACTOR_LOCK`].
 pub const SECOND_FACTOR_FAILURES: u32 = 5;
-/// How long no code is accepted after [`SECOND_FACTOR_FAILURES`] wrong ones. At this rate, guessing a code
-/// takes years.
+/// Duration of the lockout after [`SECOND_FACTOR_FAILURES`] wrong codes. At this rate, guessing a code takes
+/// years.
 pub const SECOND_FACTOR_LOCK: Duration = Duration::from_secs(15 * 60);
 /// Maximum concurrent browser sessions of an account. A further login ends the oldest session.
 pub const WEB_SESSIONS: usize = 32;
-/// Maximum recent logins of mail programs that an account's owner can see. One login is kept for each
+/// Maximum entries in an account's list of recent logins by mail programs. One login is kept for each
 /// combination of protocol, address and credential.
 pub const RECENT_LOGINS: usize = 50;
 /// How long a login stays in the list of recent logins.
@@ -357,8 +360,8 @@ pub const SEGMENT_ENTRIES: usize = 8192;
 pub const SEGMENT_FOOTER_OCTETS: usize = 64 << 20;
 /// Maximum pieces of a long body written in one transaction, to keep it below 1 MB.
 pub const BODY_PIECES_BATCH: usize = 10;
-/// How long the deletion of an abandoned upload's object is repeated, because a request that timed out may
-/// still create the object.
+/// The object of an abandoned upload is deleted repeatedly for this long, because a request that timed out
+/// may still create the object.
 pub const ABANDONED_OBJECT_CLEANUP: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum domain keys in the cache, about 100 octets each.
 pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
@@ -370,27 +373,28 @@ pub const BODIES_BATCH: usize = 256;
 /// A read of at least this many bodies counts as a scan. A scan caches bodies from the local disk only when
 /// it reads them for the second time.
 pub const BODIES_SCAN: usize = 32;
-/// Time after which packing and garbage collection commit their current transaction and begin a new one. On a
-/// node far from the voters, [`BODIES_BATCH`] reads take longer than [`TRANSACTION_LIFETIME`].
+/// Time after which packing and garbage collection commit their current transaction and begin a new one. The
+/// limit matters on a node far from the voters, where a full batch of [`BODIES_BATCH`] reads would take
+/// longer than [`TRANSACTION_LIFETIME`].
 pub const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });
 /// Staged bodies read in parallel while packing. This costs no extra memory, since all bodies of a segment
 /// are held in memory anyway.
 pub const PACKED_CONCURRENCY: usize = 16;
 /// Longest body that is loaded together with others, in octets. Longer ones are streamed one by one.
 pub const BODY_LOADED_OCTETS: u64 = 128 * 1024;
-/// Maximum gap between bodies of a segment that are read in one request, in octets: a page, which is read
-/// anyway.
+/// Two bodies of a segment are read in one request if the gap between them is at most this many octets. The
+/// value is one page, because the disk reads whole pages anyway.
 pub const SEGMENT_GAP_OCTETS: u64 = 4 * 1024;
 /// Like [`SEGMENT_GAP_OCTETS`], but for a bucket, where requests cost more than octets. The gaps are held in
 /// memory together with the bodies.
 pub const REMOTE_GAP_OCTETS: u64 = 32 * 1024;
 /// Segments read in parallel for one reader.
 pub const SEGMENTS_CONCURRENCY: usize = 8;
-/// Messages whose local headers are fetched together by a reader of many messages; each has at most
+/// Number of local headers that a reader of many messages fetches at once. Each header has at most
 /// [`PREFIX_OCTETS`].
 pub const PREFIXES_BATCH: usize = 64;
-/// Bodies that a verification checks in parallel. If it reads them, each uses up to
-/// [`BODY_READ_AHEAD_OCTETS`].
+/// Bodies that a verification checks in parallel. Each body that is read needs up to
+/// [`BODY_READ_AHEAD_OCTETS`] of memory.
 pub const VERIFIED_CONCURRENCY: usize = 16;
 /// Maximum problems that a verification lists. Further problems are only counted.
 pub const VERIFY_PROBLEMS_LISTED: usize = 1000;
@@ -408,11 +412,11 @@ pub const QUEUE_LISTED_OCTETS: usize = 4 << 20;
 /// Maximum unreadable queue entries that a node remembers, so that it skips them.
 pub const QUEUE_UNREADABLE: usize = 10_000;
 /// A node can add a queue entry as already claimed. If the result of that commit is unknown, the node keeps
-/// looking for the entry for this long. The commit can still take effect if its leader regains the quorum,
-/// and this timeout outlasts that possibility.
+/// looking for the entry for this long. The commit can still take effect if its leader regains the quorum.
+/// After this timeout, that is no longer possible.
 pub const LATE_ENTRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Interval at which a node looks for such entries. In unit tests it looks whenever it searches for due
-/// entries.
+/// Interval at which a node looks for the entries described at [`LATE_ENTRY_TIMEOUT`]. In unit tests it looks
+/// whenever it searches for due entries.
 pub const LATE_ENTRY_INTERVAL: Duration = Duration::from_nanos(if cfg!(test) { 1 } else { 10_000_000_000 });
 /// Longest time that a queue worker sleeps before it checks the queue, even if no watch fired.
 pub const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -437,8 +441,8 @@ pub const LOG_QUEUE_OCTETS: usize = 32 * 1024 * 1024;
 /// Longest log entry, in octets: a full transaction with its framing. On opening, a record that claims to be
 /// longer is treated as the end of the log.
 pub const LOG_ENTRY_OCTETS: usize = 2 * TRANSACTION_OCTETS;
-/// Values of this size or more, in octets, are stored only in the log; the tree holds a pointer. Smaller
-/// ones, which range reads fetch with their neighbours, are stored in the tree.
+/// Values of at least this many octets are stored only in the log; the tree holds a pointer. Smaller values
+/// are stored in the tree, where a range read fetches them together with their neighbours.
 pub const VALUE_SEPARATION_OCTETS: usize = 2048;
 /// The memtable is rotated once the log has grown by this many octets since the last rotation. A restart
 /// replays about three times as much, because it also replays the memtables that were being flushed.
@@ -464,8 +468,8 @@ pub const RETAINED_MEMTABLE_OCTETS: u64 = 48 * 1024 * 1024;
 /// Longest request or response between nodes, in octets. A longer request is not sent and fails with
 /// `Unavailable`.
 pub const CALL_OCTETS: usize = 32 << 20;
-/// Size of a voter's cache of recent log entries, in octets, from which it serves followers. Entries not yet
-/// on disk are cached in any case, limited by [`LOG_QUEUE_OCTETS`].
+/// Size of a voter's cache of recent log entries, in octets. Followers are served from this cache. Entries
+/// that are not on disk yet are always cached; [`LOG_QUEUE_OCTETS`] limits their size.
 pub const RAFT_ENTRY_CACHE_OCTETS: usize = 16 << 20;
 /// Size at which an AppendEntries request is sent, in octets of entries.
 pub const RAFT_REQUEST_OCTETS: usize = 2 << 20;
@@ -488,15 +492,16 @@ pub const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 /// Timeout of an AppendEntries request, in addition to its transfer time: longer than a usual disk stall.
 /// Afterwards the entries are sent again.
 pub const RAFT_APPEND_TIMEOUT: Duration = Duration::from_secs(2);
-/// Slowest link between voters assumed for the transfer time of entries, in octets per second.
+/// Lowest assumed bandwidth between voters, in octets per second. It determines the time allowed for
+/// transferring entries.
 pub const RAFT_MIN_OCTETS_PER_SECOND: u64 = 256 * 1024;
-/// Delay between one voter's candidacy and the next one's after the leader is lost.
+/// After the leader is lost, the voters become candidates one after another, separated by this delay.
 pub const RAFT_ELECTION_STAGGER: Duration = Duration::from_millis(100);
 /// Delay before an unreachable voter is contacted again.
 pub const RAFT_BACKOFF: Duration = Duration::from_millis(100);
 /// Size at which a snapshot part is sent, in octets of pairs.
 pub const SNAPSHOT_PART_OCTETS: usize = 2 << 20;
-/// Timeout of a snapshot part. The last one includes the flush of a whole tree.
+/// Timeout of a snapshot part. For the last part, this time includes the flush of a whole tree.
 pub const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long an unanswered snapshot part is retried. After that, the transfer restarts with a new snapshot.
 pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(100);
@@ -525,8 +530,8 @@ pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 20 });
 /// Maximum entries that a learner may lag when it is promoted to a voter.
 pub const PROMOTION_LAG_ENTRIES: u64 = 64;
-/// Versions (of 2^56) that a group skips when it continues with a single survivor: more than other nodes can
-/// have seen beyond the survivor's state.
+/// Versions (of 2^56) that a group skips when it continues with a single survivor. No other node can have
+/// been this many versions ahead of the survivor.
 pub const SKIPPED_VERSIONS: u64 = 1 << 40;
 /// How long a closing group waits for commits that have no majority. Afterwards those commits end with
 /// `CommitUnknown`.
@@ -561,7 +566,7 @@ pub const CHALLENGE_OCTETS: usize = 255;
 // Migration of an installation's metadata and bodies.
 
 /// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
-/// the memory for one side. Fewer in unit tests, which have small installations.
+/// the memory for each of the two databases. Fewer in unit tests, which have small installations.
 pub const MIGRATION_PAGE_PAIRS: usize = if cfg!(test) { 8 } else { 4096 };
 /// Size at which a page of a migration ends, in octets. Writing two pages takes less than a third of
 /// [`TRANSACTION_OCTETS`].
@@ -569,8 +574,8 @@ pub const MIGRATION_PAGE_OCTETS: usize = 1_000_000;
 const _: () = assert!(
     3 * (2 * (MIGRATION_PAGE_OCTETS + VALUE_OCTETS) + 64 * MIGRATION_PAGE_PAIRS) < TRANSACTION_OCTETS
 );
-/// Passes after which a migration gives up on a source that keeps changing. If the source is idle, the second
-/// pass finds no differences.
+/// Maximum passes of a migration. If the source keeps changing, the migration then gives up. If the source is
+/// idle, the second pass finds no differences.
 pub const MIGRATION_PASSES: u32 = 5;
 /// How long a migration retries an unavailable database before its run ends: longer than an election or a
 /// recovery.
@@ -578,7 +583,7 @@ pub const MIGRATION_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } 
 /// Objects that a migration copies in parallel, to hide the bucket's latency.
 pub const MIGRATION_OBJECTS_CONCURRENCY: usize = 8;
 /// Size of the parts in which a migration reads and uploads objects, in octets. S3 requires at least 5 MiB.
-/// Each copy holds two of them.
+/// Each running copy holds two parts in memory.
 pub const MIGRATION_PART_OCTETS: u64 = 5 << 20;
 
 // Backup.
@@ -597,7 +602,7 @@ pub const BACKUP_BLOB_OCTETS: usize = 512 << 20;
 pub const BACKUP_PAGE_OCTETS: usize = 4 << 20;
 /// Pairs that a backup reads at once.
 pub const BACKUP_PAGE_PAIRS: usize = 16 * 1024;
-/// Concurrent requests of a backup for metadata, and for objects.
+/// Maximum concurrent requests of a backup. The limit applies both to metadata and to body objects.
 pub const BACKUP_CONCURRENCY: usize = 4;
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
 pub const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
@@ -620,8 +625,8 @@ pub const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
 /// Maximum objects queued for copying to a standby's own bucket. If the queue overflows, the standby compares
 /// all objects again.
 pub const STANDBY_QUEUE_OBJECTS: usize = if cfg!(test) { 8 } else { 10_000 };
-/// Maximum objects that a comparison may have queued for copying. At this limit the comparison pauses until
-/// some of them are copied.
+/// A standby's comparison pauses once it has queued this many objects for copying. It resumes when some of
+/// the objects have been copied.
 pub const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
 /// Objects that a standby copies in parallel. Each takes up to [`BACKUP_WHOLE_OCTETS`] of memory.
 pub const STANDBY_CONCURRENCY: usize = 4;
@@ -637,9 +642,11 @@ pub const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 pub const REHEARSED_BODIES: usize = 50;
 /// Octets of decrypted bodies that a rehearsal keeps in memory.
 pub const REHEARSED_CACHE_OCTETS: u64 = 1 << 20;
-/// References to a body that a merge of regions reads, to find out whether the message was moved or copied.
+/// Maximum references that a merge of regions reads for one body. The references show whether the message was
+/// moved or copied.
 pub const MERGED_BODY_OWNERS: usize = 100;
-/// Maximum messages of an account with the same body that are listed as copies of one message.
+/// Maximum copies that are listed for one message. A copy is a message in the same account with the same
+/// body.
 pub const COPIES_LISTED: usize = 1_000;
 /// Minimum retention of an uploaded file that is not part of any message (RFC 8620 §6 asks for an hour).
 pub const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);

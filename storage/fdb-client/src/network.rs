@@ -124,9 +124,9 @@ pub fn stop() {
     }
 }
 
-/// Registers an exit handler that stops the network before the library's own handlers run, for processes that
-/// do not call [`stop`]. Call this only after the cluster has answered: the library keeps registering
-/// handlers of its own until then, and handlers run in reverse order of registration.
+/// Registers an exit handler that stops the network before the library's own handlers run. It is meant for
+/// processes that do not call [`stop`]. Call this function only after the cluster has answered. Until then
+/// the library keeps registering handlers of its own, and handlers run in reverse order of registration.
 pub fn stop_before_exit_functions_of_library() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {

@@ -28,7 +28,7 @@ pub struct BackupContents {
     /// Domains, accounts, aliases.
     pub directory: Directory,
     pub(super) target: BackupTarget,
-    /// Id of the list of the objects that hold message bodies.
+    /// Id of the object list, which names the objects that hold message bodies.
     pub(super) objects: BlobId,
 }
 

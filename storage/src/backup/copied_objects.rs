@@ -106,8 +106,8 @@ impl CopiedObjects {
         outcome.map(|()| gone)
     }
 
-    /// Writes the list of the objects `names` to the target. Returns the id of the list, and the total length
-    /// of the objects in octets.
+    /// Writes a list of the objects in `names` to the target. Returns the list's id and the objects' total
+    /// length in octets.
     pub(super) async fn write_list(
         &self,
         names: impl Iterator<Item = ObjectName>,

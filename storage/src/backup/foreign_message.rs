@@ -1,5 +1,4 @@
-//! Copies messages into the installation from another set of stores: those of a backup, or of a former
-//! primary region.
+//! Copies messages into the installation from the stores of a backup or of a former primary region.
 
 use futures::TryStreamExt;
 

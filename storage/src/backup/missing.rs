@@ -9,14 +9,14 @@ use crate::types::{BodyId, Timestamp, Uid};
 pub(super) struct MessageCopy {
     /// Index of its mailbox in the backup. `None` if the backup does not have the mailbox.
     pub(super) folder: Option<usize>,
-    /// Position of its mailbox in the list that it was read from.
+    /// Position of its mailbox in the list of mailboxes that the message was read from.
     pub(super) place: usize,
     pub(super) uid: Uid,
     pub(super) body: BodyId,
     pub(super) date: Timestamp,
     pub(super) size_octets: u64,
-    /// Whether this message may have been moved here, and so may match a message of the backup in another
-    /// mailbox. False in the trash, since messages there count as deleted.
+    /// Whether this message may have been moved here. If so, it may match a message that the backup has in
+    /// another mailbox. False in the trash, since messages there count as deleted.
     pub(super) may_have_moved: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Copies objects with message bodies, and records multipart uploads in progress, so that the next run can
-//! abort them if this run is interrupted. Backups and standbys use it.
+//! Copies body objects for backups and standbys. Multipart uploads in progress are recorded, so that the next
+//! run can abort them if this run is interrupted.
 
 use std::sync::Arc;
 

@@ -33,8 +33,8 @@ pub struct RestoreWish {
     pub folder: Option<MailboxName>,
     /// If set, only the messages that this filter accepts are restored.
     pub filter: Option<HeaderFilter>,
-    /// If set, all messages are restored, not only the missing ones, and they go into mailboxes below this
-    /// mailbox.
+    /// If set, the messages go into mailboxes below this mailbox. All messages are then restored, not only
+    /// the missing ones.
     pub into: Option<MailboxName>,
 }
 
@@ -82,7 +82,7 @@ struct Folder {
     now: Option<MailboxId>,
 }
 
-/// The state of a message in the backup whose body matches no current message of the account.
+/// The state of a backed-up message that does not share its body with any current message of the account.
 enum MessageState {
     Missing,
     /// An earlier restore has already added the message.

@@ -134,8 +134,8 @@ impl BackupRun<'_> {
                 (self.progress)(BackupProgress::Objects(done));
             };
             let gone = copied.add_missing(&metadata.inventory.objects, self.target, &progress).await?;
-            // If an object was already missing for an earlier snapshot and this snapshot still names it,
-            // garbage collection did not delete it: it is lost.
+            // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
+            // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
             if gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
                 for name in &gone {
                     tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
@@ -166,7 +166,7 @@ impl BackupRun<'_> {
         Ok(CopiedMetadata { at, inventory, mail, directory, is_exact })
     }
 
-    /// Copies from one database the pairs that belong to the given `roles`. Returns whether all pairs were
+    /// Copies the pairs of one database that belong to the given `roles`. Returns whether all pairs were
     /// read at the same version.
     async fn copy_database(
         &self,

@@ -66,8 +66,8 @@ impl BackupKey {
         Ok([&MAGIC[..], &sealed::seal(&self.encryption, context, &plain)].concat().into())
     }
 
-    /// Returns the content of a sealed object. Fails with `Corrupt` if the object was altered, or was
-    /// encrypted with another cluster key or another `context`.
+    /// Returns the content of a sealed object. Fails with `Corrupt` if the object was altered, or if it was
+    /// sealed with a different cluster key or `context`.
     pub(super) fn open(&self, context: &[u8], octets: &[u8]) -> Result<Bytes> {
         let corrupt = |what: &'static str| Error::Corrupt(what.into());
         let Some(rest) = octets.strip_prefix(MAGIC) else {

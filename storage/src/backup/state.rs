@@ -36,7 +36,7 @@ pub(crate) fn object_of(key: &[u8]) -> Result<ObjectName> {
     ObjectName::read(reader)
 }
 
-/// Returns the key that records that a standby has copied this object.
+/// Returns the key under which a standby records its copy of this object.
 pub(crate) fn copy(name: ObjectName) -> Bytes {
     name.append_to(writer(b'o')).finish()
 }

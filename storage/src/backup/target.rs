@@ -89,8 +89,8 @@ impl BackupTarget {
     }
 
     /// Checks that the target belongs to this installation, and writes the marker to an empty target.
-    /// `Invalid` if the target has other content, or if it has no marker although `is_known` says that it
-    /// should contain backups.
+    /// `Invalid` if the target has other content. `is_known` means that the target should already contain
+    /// backups. A missing marker is then `Invalid` too.
     pub(super) async fn claim(&self, installation: [u8; 16], is_known: bool) -> Result<()> {
         let name = self.name();
         let expected = format!("{MARKER_START}{}", BodyId(installation));

@@ -25,8 +25,8 @@ const CHECKED_EVERY: Duration = Duration::from_secs(10);
 const LOOKED_EVERY: Duration = Duration::from_secs(5);
 /// First delay after a failed packing run. The delay doubles with each failure, and has jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// Longest delay after a failed packing run. Packing resumes at most this long after the object store has
-/// recovered, and earlier if another request notices the recovery.
+/// Longest delay after a failed packing run. Once the object store has recovered, packing resumes within this
+/// time. It resumes earlier if another request notices the recovery.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// A failed packing run.
@@ -104,7 +104,7 @@ impl BodyStore {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).with_jitter(0.5);
         while stop.run_until_cancelled(self.wait_for_next_pack(failed, &is_leaseholder)).await.is_some() {
             if !*is_leaseholder.borrow() {
-                // Another node holds the lease and packs.
+                // Another node holds the lease and does the packing.
                 failed = None;
                 backoff.reset();
                 continue;

@@ -18,7 +18,7 @@ pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(Objec
         Some(&subspace::SEGMENT) => {
             let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
             let segment = ObjectName::Segment(SegmentId(reader.fixed()?));
-            // A longer key is not the segment's own record, but lists one of the bodies in the segment.
+            // A longer key belongs to one of the bodies in the segment, not to the segment's own record.
             if !reader.rest().is_empty() {
                 return Ok(None);
             }
@@ -94,8 +94,8 @@ pub(crate) async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<us
     pairs.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
 }
 
-/// Returns the first body with an id of at least `id`, and its object if the body is stored in one. A random
-/// id thus selects a random body. `None` if no body follows.
+/// Returns the first body with an id of at least `id`, or `None` if there is no such body. A random id thus
+/// selects a random body. If the body is stored in an object, that object is returned too.
 pub(crate) async fn body_after(
     tx: &mut Transaction,
     id: BodyId,

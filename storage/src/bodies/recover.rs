@@ -1,4 +1,4 @@
-//! Reads bodies from the object store alone, given the cluster key, after the metadata was lost. The objects
+//! Recovers bodies after the metadata was lost, using only the object store and the cluster key. The objects
 //! record each body's owners at the time of packing, so later changes to the messages cannot be recovered.
 
 use std::collections::HashMap;

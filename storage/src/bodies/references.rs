@@ -28,9 +28,9 @@ impl BodyStore {
         Ok(found)
     }
 
-    /// Adds a reference to a committed body. The transaction must already have read, with a conflict range, a
-    /// record that holds another reference to the same body. Otherwise the body could be deleted before the
-    /// commit.
+    /// Adds a reference to a committed body. The transaction must already have read a record that holds
+    /// another reference to the same body, and that read must have added a conflict range. Otherwise the body
+    /// could be deleted before the commit.
     pub fn add_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) {
         tx.set(keys::reference(id, owner), Bytes::new());
     }

@@ -304,7 +304,7 @@ impl BodyCheck<'_> {
         Ok(BodyCheckResult::Whole { octets, is_staged })
     }
 
-    /// Returns the references to a body that still exist although the body does not.
+    /// Returns the dangling references: references that still exist although their body does not.
     async fn references(self, body: BodyId, references: Vec<(Bytes, Owner)>) -> Result<Vec<Problem>> {
         let mut tx = self.bodies.inner.db.begin();
         let mut dangling = Vec::new();

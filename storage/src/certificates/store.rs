@@ -63,8 +63,8 @@ impl CertificateStore {
         Ok((certificates, changed))
     }
 
-    /// Stores a certificate in place of any certificate for the same names, deletes the record of its failed
-    /// orders, and deletes certificates that have expired at `now` (by the wall clock).
+    /// Stores a certificate, replacing any certificate for the same names. Also deletes the record of its
+    /// failed orders, and all certificates that have expired by `now` (wall clock).
     pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
         let id = new.id();
         let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());
@@ -85,8 +85,8 @@ impl CertificateStore {
         self.database.run_idempotent(put).await
     }
 
-    /// Returns the credentials of the account at the authority that the ACME directory URL `directory`
-    /// identifies. `None` if none are stored, or if this cluster key cannot decrypt them.
+    /// Returns the credentials of an ACME account. `directory` is the URL of the authority's ACME directory.
+    /// `None` if no credentials are stored, or if this cluster key cannot decrypt them.
     pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
         let key = records::account_key(directory);
         let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };

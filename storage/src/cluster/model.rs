@@ -27,8 +27,8 @@ pub struct Fingerprint(pub [u8; 32]);
 #[serde(try_from = "String", into = "String")]
 pub struct NodeAddress(String);
 
-/// Secret part of a join token: 192 random bits, written as 48 lower-case hexadecimal digits, which need no
-/// quoting in a shell and cannot be mistaken for an option. Only its hash is stored.
+/// Secret part of a join token: 192 random bits, written as 48 lower-case hexadecimal digits. This form needs
+/// no quoting in a shell and cannot be mistaken for an option. Only the secret's hash is stored.
 #[derive(Debug, Clone)]
 pub struct JoinSecret(Secret<[u8; TOKEN_OCTETS]>);
 
@@ -68,16 +68,15 @@ pub struct Node {
     pub site: Site,
 }
 
-/// Properties that a node's configuration sets: the node's region, its mail hosts, and whether it is a
-/// frontend.
+/// Properties from a node's configuration: the node's region, its mail hosts, and whether it is a frontend.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Site {
     /// The node's region; `None` if none is configured.
     pub region: Option<RegionName>,
     /// Host names under which the node accepts mail, as they appear in MX records.
     pub mail_hosts: Vec<DomainName>,
-    /// Whether the node is a frontend, which serves clients, stores nothing, and leaves the cluster when it
-    /// stops.
+    /// Whether the node is a frontend. A frontend serves clients, stores nothing, and leaves the cluster when
+    /// it stops.
     pub is_frontend: bool,
 }
 

@@ -37,8 +37,7 @@ pub(super) struct NodeRecord {
     pub(super) certified_until: Timestamp,
     pub(super) joined: Timestamp,
     pub(super) removed: Option<Timestamp>,
-    /// If a node runs a release that does not know this field, the field is dropped when that node rewrites
-    /// its own record.
+    /// A node that runs a release without this field drops the field when it rewrites its own record.
     #[serde(default)]
     pub(super) data_format: DataFormat,
     #[serde(default)]

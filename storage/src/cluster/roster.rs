@@ -260,9 +260,9 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// After a data loss, removes all nodes except those in `kept`, which hold this database. The other nodes
-    /// may still hold state from lost commits, and may have ids that are no longer in the store. Call this
-    /// before serving any node.
+    /// After a data loss, removes all nodes that are not in `kept`. `kept` lists the nodes that hold this
+    /// database. The other nodes may still hold state from lost commits, and may have ids that are no longer
+    /// in the store. Call this before serving any node.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Cluster).await? else { return Ok(()) };

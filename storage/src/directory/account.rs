@@ -129,8 +129,9 @@ impl Directory {
         self.account(id).await?.ok_or_else(missing)
     }
 
-    /// Marks an account as under a legal hold, or removes the mark. The hold itself is in the mail store,
-    /// which a transaction of the directory cannot read. `NotFound` if there is no such account.
+    /// Marks an account as under a legal hold, or removes the mark. The mark is needed because directory
+    /// transactions cannot read the hold itself, which is in the mail store. `NotFound` if there is no such
+    /// account.
     pub async fn mark_held(&self, id: AccountId, is_held: bool) -> Result<()> {
         let mark = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, id).await?;
@@ -217,8 +218,8 @@ impl Directory {
         entries.iter().map(|(_, value)| R::decode(value).map(Into::into)).collect()
     }
 
-    /// Removes the record of a deleted account, and its personal aliases. Call this once all of the account's
-    /// mail has been removed.
+    /// Removes a deleted account's record and personal aliases. Call this once all of the account's mail has
+    /// been removed.
     pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
         self.delete_all_indexed(keys::owned_aliases(id)).await?;
         self.shared
@@ -317,7 +318,7 @@ pub(super) fn check(account: &Account) -> Result<()> {
     check_targets(&account.address, &account.forward)
 }
 
-/// Checks the targets of an alias, or the forward addresses of an account. `TooLarge` if there are too many;
+/// Checks an alias's targets or an account's forward addresses. `TooLarge` if there are too many;
 /// `Invalid` if they include `from`.
 pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     if targets.len() > limits::ALIAS_TARGETS {

@@ -43,8 +43,8 @@ pub(super) struct AdminRoleRecord {
     account: u64,
     server: bool,
     domains: Vec<u64>,
-    /// Stored negated, so that roles written by earlier releases, which lack this field, keep their access to
-    /// mail.
+    /// Negation of `mail_access`. Roles written by earlier releases lack this field, and thus keep their
+    /// access to mail.
     #[serde(default)]
     lacks_mail_access: bool,
 }

@@ -18,8 +18,8 @@ use crate::{Error, Result, limits};
 /// An additional password of an account, for use by one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password. A restricted password is hashed differently, to hide it from older releases,
-    /// which would ignore its restrictions.
+    /// Hash of the password. Older releases would ignore a password's restrictions. A restricted password is
+    /// therefore hashed differently, so that those releases do not find it.
     pub id: [u8; 16],
     /// Name that the password's owner has chosen, such as the name of a phone.
     pub name: String,
@@ -163,7 +163,7 @@ impl Directory {
         value.map(|value| AppPasswordRecord::decode(&value).map(Into::into)).transpose()
     }
 
-    /// Returns whether all app passwords that still work can be verified by SCRAM.
+    /// Returns whether SCRAM can verify every app password that is still valid.
     pub(super) async fn all_app_passwords_have_scram_keys(&self) -> Result<bool> {
         let lacks_keys =
             |record: &mut AppPasswordRecord| record.scram_keys().is_none() && !record.sessions_ended;

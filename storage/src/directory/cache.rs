@@ -105,8 +105,8 @@ impl Cache {
         self.cut_off.load(Ordering::Relaxed)
     }
 
-    /// Returns the time since this node was last known to have applied all changes; [`Duration::MAX`] if it
-    /// never was.
+    /// Returns how long ago the cache was last known to be up to date. Returns [`Duration::MAX`] if the cache
+    /// has never been up to date.
     pub(super) fn age(&self) -> Duration {
         self.current.read().map_or(Duration::MAX, |at| at.elapsed())
     }

@@ -1,5 +1,5 @@
-//! Follows the change log in order to drop outdated cache entries within milliseconds of a change on another
-//! node.
+//! Follows the change log. When another node makes a change, outdated cache entries are dropped within
+//! milliseconds.
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -37,8 +37,8 @@ impl CacheInvalidator {
         Self { database, cache, version, bells, seen }
     }
 
-    /// Runs until `stop` is cancelled. If the log cannot be read, drops the whole cache, which may be out of
-    /// date, and retries.
+    /// Runs until `stop` is cancelled. If the log cannot be read, the cache may be out of date. The
+    /// invalidator then drops the whole cache and retries.
     pub(super) async fn run(mut self, stop: CancellationToken) {
         let mut trimmed = tokio::time::Instant::now();
         while !stop.is_cancelled() {

@@ -113,8 +113,8 @@ pub(super) async fn trim(database: &Database, kept: Duration) -> Result<usize> {
     let Some(last) = last else { return Ok(0) };
     let range: KeyRange = keys::log_until(last);
     tx.clear_range(range);
-    // This read adds a conflict range, because another node may have trimmed further, and the stored trim
-    // position must never move backwards.
+    // Another node may have trimmed further, and the stored trim position must never move backwards.
+    // This read therefore adds a conflict range.
     if last > stamp(tx.get(&keys::trimmed_through()).await?) {
         tx.set(keys::trimmed_through(), last.to_vec());
     }

@@ -15,8 +15,8 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{DomainId, Secret, sealed};
 use crate::{Error, Result, limits};
 
-/// Prefix of an encrypted key. A plaintext key cannot be mistaken for an encrypted one, because it consists
-/// either of DER, which starts with a different octet, or of random octets.
+/// Prefix of an encrypted key. A plaintext key cannot be mistaken for an encrypted key: it is either DER or
+/// random octets, and DER starts with a different octet than this prefix.
 const MARK: &[u8; 8] = b"sternaD1";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
@@ -27,7 +27,7 @@ fn context(id: DomainId) -> Vec<u8> {
 
 impl Shared {
     /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
-    /// `replaced` is the stored value that the record replaces.
+    /// `replaced` is the record's previous stored value.
     pub(super) fn encode_domain(
         &self,
         tx: &Transaction,

@@ -102,8 +102,8 @@ impl Directory {
     }
 
     /// Deletes a domain with its aliases and alias domains. `Invalid` while it has accounts, so that no mail
-    /// is deleted by mistake. [`Directory::deleted_domains`] returns its id until all data encrypted with the
-    /// domain's key has been removed.
+    /// is deleted by mistake. [`Directory::deleted_domains`] lists the deleted domain until all data that is
+    /// encrypted with the domain's key has been removed.
     pub async fn delete_domain(&self, name: &DomainName) -> Result<()> {
         let deleted = Mutex::new(None);
         self.change(async |tx| {
@@ -140,7 +140,7 @@ impl Directory {
         })
         .await?;
         // There may be more addresses than one transaction can delete, so they are deleted afterwards. That
-        // is safe, since no lookup finds them any more and none can be added.
+        // is safe: lookups no longer find these addresses, and no address can be added to the domain.
         let deleted = deleted.into_inner().expect("set by the transaction");
         if let Err(error) = self.clear_addresses(deleted).await {
             tracing::warn!(%error, domain = %name, "cannot delete addresses of a deleted domain, will retry");

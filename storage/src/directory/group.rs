@@ -231,8 +231,8 @@ impl Directory {
             let before = group_in(tx, &found).await?;
             let mut group = before.clone();
             update(&mut group);
-            // A retry after a commit with an unknown result may find its own change, which has altered the
-            // revision. So the precondition is checked only if something is left to change.
+            // If a commit with an unknown result is retried, the first attempt may already have changed the
+            // revision. The precondition is therefore checked only if something is left to change.
             if group != before {
                 self.precondition.check("the group", &before)?;
             }

@@ -56,8 +56,8 @@ impl From<GroupMemberRecord> for GroupMember {
 /// Position in a list of members: the lookup key of the last member that was read.
 pub type MemberCursor = String;
 
-/// Identifies a member in links and return paths of a mailing list: 16 letters and digits in lower case. It
-/// cannot be guessed, and does not disclose the address.
+/// Token that identifies a member in links and return paths of a mailing list. It consists of 16 lower-case
+/// letters and digits, cannot be guessed, and does not disclose the member's address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberToken(String);
 
@@ -93,7 +93,7 @@ impl MemberToken {
         Address::new(&local_part, list.address.domain().clone()).ok()
     }
 
-    /// Extracts the address of the list and the token from a path that [`Self::return_path`] has built.
+    /// Extracts the list's address and the member's token from a path that [`Self::return_path`] has built.
     pub fn of_return_path(path: &Address) -> Option<(Address, Self)> {
         let (owners, token) = path.local_part().split_once('+')?;
         let end = owners.len().checked_sub(AddressGroup::OWNERS.len())?;

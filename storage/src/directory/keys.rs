@@ -404,8 +404,9 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The change log, and the keys that record its start and its latest entry. Migration skips these keys,
-/// because versionstamps are meaningful only within one database, and only running processes need the log.
+/// The change log, and the keys that record its start and its latest entry. Migration skips all these keys
+/// for two reasons: versionstamps are valid only within one database, and only running processes need the
+/// log.
 pub(crate) fn all_of_log() -> impl Iterator<Item = KeyRange> {
     [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
 }

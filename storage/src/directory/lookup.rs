@@ -23,9 +23,9 @@ pub(super) struct Lookup<'d> {
     used_replica: AtomicBool,
 }
 
-/// While the directory database is unavailable, these methods return what they find in the local replica. The
-/// methods that return an `Option` fail with `Unavailable` if they find nothing, because the replica may be
-/// out of date.
+/// While the directory database is unavailable, these methods read the local replica. The replica may be out
+/// of date. If a method finds nothing there, it therefore fails with `Unavailable` instead of returning
+/// `None`.
 impl Directory {
     /// Returns the domain that has this name, either as its own name or as an alias domain. The domain may be
     /// disabled.
@@ -46,8 +46,8 @@ impl Directory {
         lookup.reject_stale_absence(lookup.account(id).await?)
     }
 
-    /// Returns the account of an open session, or `None` if its domain is disabled. The result may be stale.
-    /// `Unavailable` if the database has been unavailable for longer than
+    /// Returns the account of an open session, or `None` if the account's domain is disabled. The result may
+    /// be stale. `Unavailable` if the database has been unavailable for longer than
     /// `DirectoryConfig::stale_login_limit`.
     pub async fn account_of_enabled_domain(&self, id: AccountId) -> Result<MaybeStale<Option<Arc<Account>>>> {
         let lookup = self.lookup();
@@ -114,7 +114,7 @@ impl Lookup<'_> {
         !self.used_replica.load(Ordering::Relaxed)
     }
 
-    /// Returns `found`. Fails with `Unavailable` instead if it is `None` and the local replica was read,
+    /// Returns `found`. Fails with `Unavailable` instead if `found` is `None` and the local replica was read,
     /// since the replica may be out of date.
     pub(super) fn reject_stale_absence<T>(&self, found: Option<T>) -> Result<Option<T>> {
         if found.is_none() && !self.is_current() { Err(cut_off()) } else { Ok(found) }

@@ -204,10 +204,10 @@ pub struct Account {
     pub recipients_per_day: Option<u32>,
     /// Incremented to end all open sessions without changing the password.
     pub session_epoch: u32,
-    /// Whether it is a shared mailbox, which belongs to a team and grants rights to the team's members. It
-    /// has no password.
+    /// Whether the account is a shared mailbox. A shared mailbox belongs to a team, grants rights to the
+    /// team's members, and has no password.
     pub shared: bool,
-    /// Whether browser logins need a code in addition to the password. Mail programs then need an app
+    /// Whether browser logins need a code in addition to the password. If so, mail programs need an app
     /// password.
     pub second_factor: bool,
     /// Keys that verify its passwords by SCRAM. A password that was set as a hash has no keys until it is
@@ -261,8 +261,8 @@ pub struct DeletedAccount {
 pub struct Settings {
     /// Domain of login names without `@`. Initially this is the first domain that was created.
     pub default_domain: Option<DomainId>,
-    /// Address that receives mail to `<postmaster>` without a domain (RFC 5321 §4.5.1), and to `postmaster@`
-    /// and `abuse@` of domains without a contact.
+    /// Address that receives mail to `<postmaster>` without a domain (RFC 5321 §4.5.1). It also receives mail
+    /// to `postmaster@` and `abuse@` of any domain that has no contact.
     pub postmaster: Option<Address>,
 }
 

@@ -1,5 +1,5 @@
-//! Password hints: a few bits of a password's keyed hash. They decide which password checks run first while a
-//! node is under attack (`docs/decisions/0023`).
+//! Password hints: a few bits of a password's keyed hash. While a node is under attack, the hints determine
+//! the order in which passwords are checked (`docs/decisions/0023`).
 
 use super::Directory;
 use crate::types::Secret;

@@ -57,7 +57,7 @@ impl PersonalAliasRecord {
         keys::personal_alias(self.domain, &self.address)
     }
 
-    /// Returns the alias's keys in the indexes by owner and by expiry. The value stored under each of them is
+    /// Returns the alias's keys in the owner index and the expiry index. The value stored under each key is
     /// [`Self::key`].
     fn index_keys(&self) -> impl Iterator<Item = Bytes> {
         let by_expiry = self.due.map(|due| keys::alias_expiry(due, self.domain, &self.address));
@@ -115,7 +115,8 @@ impl Directory {
         owned(&mut self.shared.database.begin(), owner).await
     }
 
-    /// Returns the [`PersonalAlias`] for each of a domain's `aliases`, or `None` for each ordinary alias.
+    /// Returns one entry for each of a domain's `aliases`: its [`PersonalAlias`], or `None` if it is an
+    /// ordinary alias.
     pub async fn as_personal(
         &self,
         domain: DomainId,

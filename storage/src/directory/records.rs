@@ -82,8 +82,8 @@ impl DomainRecord {
         self.enabled
     }
 
-    /// Takes the rules of `stored`, including those that only a later release can parse, unless the rules
-    /// that this release can parse were changed.
+    /// Preserves rules that only a later release can parse. If the rules that this release can parse are
+    /// unchanged, copies the complete list of rules from `stored`.
     pub(super) fn keep_unknown_rules(&mut self, stored: Self) {
         if parse_rules(&self.rules) == parse_rules(&stored.rules) {
             self.rules = stored.rules;

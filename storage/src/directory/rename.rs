@@ -25,9 +25,9 @@ use crate::{Error, Result, limits};
 const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
-    /// Renames an account, ends its sessions, and replaces its old address in all groups. `Exists` if the new
-    /// address is in use, unless it is an alias with this account as its only target; `Invalid` if the new
-    /// address is in another domain. After an interruption, repeating the call completes the rename.
+    /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
+    /// be an alias that has this account as its only target. `Exists` if the new address is in any other use;
+    /// `Invalid` if it is in another domain. After an interruption, repeating the call completes the rename.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {

@@ -28,8 +28,8 @@ pub enum Resolution {
         /// Accounts of this directory, each once, in the order in which they were found.
         accounts: Vec<Arc<Account>>,
         /// Addresses to which the queue sends the message, without duplicates. The list contains external
-        /// addresses and the addresses of `groups`, which the queue expands to their members. It also
-        /// contains the resolved address itself if that address is in a relay domain.
+        /// addresses and the addresses of `groups`. If the resolved address is in a relay domain, the list
+        /// contains that address too. The queue expands each group to its members.
         forwards: Vec<Address>,
         /// Groups among `forwards`.
         groups: Vec<Arc<AddressGroup>>,
@@ -47,8 +47,8 @@ pub struct ExternalForwards {
     pub accounts: Vec<Arc<Account>>,
 }
 
-/// Separates a local part from a detail that its owner can choose freely (RFC 5233 §1). `ann+lists@` resolves
-/// to `ann@`, unless an address `ann+lists@` exists.
+/// Separates the user from the detail in a local part (RFC 5233 §1). The user may choose any detail.
+/// `ann+lists@` resolves to `ann@`, unless an address `ann+lists@` exists.
 const DETAIL_SEPARATOR: char = '+';
 
 /// An address in an expansion: a case-folded local part in a domain of the directory, or an external address.
@@ -81,9 +81,9 @@ pub fn is_role(local_part: &str) -> bool {
 }
 
 impl Directory {
-    /// Resolves an address. Follows nested aliases, alias domains, forwards, details after `+`, catch-all,
-    /// the owners of groups, and `postmaster` and `abuse` of every domain. Does not expand groups to their
-    /// members.
+    /// Resolves an address. Follows nested aliases, alias domains and forwards. Also handles details after
+    /// `+`, catch-alls, the owner addresses of groups, and the role addresses `postmaster` and `abuse` of
+    /// every domain. Does not expand groups to their members.
     ///
     /// Fails with `Unavailable` if:
     /// - the expansion exceeds [`limits::EXPANSION_RECIPIENTS`] or [`limits::EXPANSION_DEPTH`],

@@ -1,6 +1,6 @@
-//! Revisions of accounts, domains, aliases, groups and settings, for changes that must not overwrite
-//! concurrent changes. A revision is a hash of the object, so all nodes compute the same one and it need not
-//! be stored.
+//! Revisions of accounts, domains, aliases, groups and settings. A caller uses a revision to avoid
+//! overwriting a concurrent change. A revision is a hash of the object. All nodes therefore compute the same
+//! revision, and revisions need not be stored.
 
 use std::sync::Arc;
 

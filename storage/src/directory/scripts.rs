@@ -114,8 +114,8 @@ impl Directory {
         self.activate(account.into(), keys::active_script(account), name).await
     }
 
-    /// Chooses the script of a domain that runs before or after the scripts of its accounts; with `None`, no
-    /// script runs at that stage. `NotFound` if there is no such script.
+    /// Chooses a domain's active script for one stage: before or after the scripts of the domain's accounts.
+    /// With `None`, no script runs at that stage. `NotFound` if there is no such script.
     pub async fn activate_domain_script(
         &self,
         domain: DomainId,

@@ -22,7 +22,8 @@ const MARK: &[u8; 8] = b"sternaT1";
 pub struct SecondFactor {
     /// Key from which the codes are computed; shared with the authenticator app.
     pub secret: Secret<Vec<u8>>,
-    /// Whether a valid code has proved that the app has the secret. Until then, logins do not ask for a code.
+    /// Whether a valid code has proved that the app has the secret. While this is false, logins do not ask
+    /// for a code.
     pub is_confirmed: bool,
     /// Time step of the last code that was used. Codes of this step and earlier ones are refused.
     pub last_step: u64,
@@ -48,7 +49,7 @@ pub enum CodeResult {
     Accepted,
     /// The code was wrong, or had been used before.
     Wrong,
-    /// Too many codes were wrong, so this code was not checked.
+    /// This code was not checked, because too many earlier codes were wrong.
     Locked,
 }
 

@@ -1,5 +1,5 @@
-//! A secret that all nodes share. It is the key for the tokens that this installation puts into outgoing mail
-//! and verifies when they come back, for example in return paths.
+//! A secret that all nodes share. It is the key for the tokens in outgoing mail, for example in return paths.
+//! The installation verifies these tokens when they come back.
 
 use super::keys;
 use super::store::Directory;

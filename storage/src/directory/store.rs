@@ -109,9 +109,9 @@ impl Directory {
         }
     }
 
-    /// Returns a handle for conditional changes. An update, rename or deletion through this handle fails with
-    /// `Changed` unless its object (an account, domain, alias, group or the settings) meets the precondition.
-    /// The precondition is checked in the transaction that makes the change.
+    /// Returns a handle for conditional changes to an account, domain, alias, group or the settings. An
+    /// update, rename or deletion through this handle fails with `Changed` unless the object meets the
+    /// precondition. The precondition is checked in the transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }
@@ -122,7 +122,7 @@ impl Directory {
         Some(change_log::version_of(change_log::stamp(stamp)))
     }
 
-    /// Returns how long ago this node was last known to have applied all changes; [`Duration::MAX`] if the
+    /// Returns how long ago this node was last known to be up to date. Returns [`Duration::MAX`] if the
     /// database has not answered yet.
     pub fn age(&self) -> Duration {
         self.shared.cache.age()

@@ -1,4 +1,4 @@
-//! Atomic operations on stored numbers. Engines use this code, and so do transactions when they read their
+//! Atomic operations on stored numbers. Engines use this code. Transactions also use it when they read their
 //! own writes.
 
 use bytes::Bytes;

@@ -1,5 +1,5 @@
-//! Tracks when a database last answered a commit. Commits show better than reads whether the database works,
-//! because reads can succeed while the disk or the majority of the voters accepts no writes.
+//! Tracks when a database last answered a commit. Commits are a better health signal than reads: reads can
+//! succeed even if the disk or a majority of the voters accepts no writes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -23,8 +23,8 @@ impl CommitActivity {
         Self { opened: Instant::now(), answered: AtomicU64::new(0), succeeded: AtomicU64::new(0) }
     }
 
-    /// Records the outcome of a commit. A refusal because the disk is full counts as an answer. A conflict
-    /// does not, because it is detected before anything is written.
+    /// Records the outcome of a commit. `DiskFull` counts as an answer. A conflict does not count, because it
+    /// is detected before anything is written.
     pub(super) fn record(&self, outcome: &Result<Committed>) {
         let now = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
         if matches!(outcome, Ok(_) | Err(Error::DiskFull(_))) {
@@ -35,7 +35,7 @@ impl CommitActivity {
         }
     }
 
-    /// Returns the time since the last commit that succeeded or was refused because the disk is full.
+    /// Returns the time since a commit last ended with success or with `DiskFull`.
     pub fn since_answer(&self) -> Duration {
         self.since(&self.answered)
     }

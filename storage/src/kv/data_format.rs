@@ -1,5 +1,6 @@
-//! Data formats: consecutive releases run side by side during an upgrade, so a new form of stored data is
-//! written only once every node can read it ([`Transaction::may_write`](super::Transaction::may_write)).
+//! Data formats. During an upgrade, consecutive releases run side by side. A new form of stored data is
+//! therefore not written until every node can read it
+//! ([`Transaction::may_write`](super::Transaction::may_write)).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -59,8 +60,8 @@ impl Default for DataFormat {
 #[derive(Debug, Clone)]
 pub struct CommonFormat(Arc<Lowest>);
 
-/// The lowest formats that nodes have announced, according to the node list and according to the heartbeats.
-/// Both sources are needed, since a node can be missing from either.
+/// The lowest announced format from each of two sources: the node list and the heartbeats. Both sources are
+/// needed, since a node can be missing from either source.
 #[derive(Debug)]
 struct Lowest {
     /// Lowest format of the nodes in the node list, including stopped ones.

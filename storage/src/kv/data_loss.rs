@@ -4,7 +4,7 @@
 //! | key | value |
 //! | --- | --- |
 //! | `l` | number of data losses |
-//! | `l allocator` | the losses that it has handled, and its progress with the current one |
+//! | `l allocator` | the losses that the allocator has handled, and its progress with the current loss |
 //!
 //! In the same subspace, the mail store and the queue record what they contained at each loss (`l u`, `l q`).
 
@@ -50,8 +50,8 @@ pub async fn record_data_loss(database: &Database) -> Result<()> {
 /// Progress of one allocator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SkipProgress {
-    // Number of the last loss that the allocator has handled. If `next` is set, the allocator is still
-    // handling that loss.
+    // Number of the last loss that the allocator has started to handle. If `next` is set, the allocator has
+    // not finished yet.
     losses: u64,
     next: Option<Vec<u8>>,
 }

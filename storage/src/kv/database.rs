@@ -157,9 +157,9 @@ impl Database {
         })
     }
 
-    /// Like [`Database::run_idempotent`], for any closure: the same transaction stores the result under the
-    /// operation id, and later runs return it. Calls from other nodes get the stored result too, within
-    /// [`limits::OPERATION_RETENTION`].
+    /// Like [`Database::run_idempotent`], but the closure need not be idempotent. The transaction also stores
+    /// the closure's result under the operation id. Later runs return the stored result, even on other nodes.
+    /// The result is retained for [`limits::OPERATION_RETENTION`].
     pub fn run_once<'a, T, F>(&'a self, operation: OperationId, body: F) -> BoxFuture<'a, Result<T>>
     where
         T: Serialize + DeserializeOwned + Send + 'a,
@@ -168,8 +168,8 @@ impl Database {
         self.run_once_with_retention(operation, limits::OPERATION_RETENTION, body)
     }
 
-    /// Like [`Database::run_once`], but retains the result for the duration `kept`, which must exceed the
-    /// longest time that any caller retries.
+    /// Like [`Database::run_once`], but retains the result for the duration `kept`. That duration must be
+    /// longer than any caller keeps retrying.
     pub fn run_once_with_retention<'a, T, F>(
         &'a self,
         operation: OperationId,

@@ -196,8 +196,8 @@ pub trait Engine: Send + Sync + 'static {
     }
 
     /// Scans all pairs at a version that includes every commit acknowledged before this call. `None` if this
-    /// engine or node cannot keep a version for the duration of a scan; the caller must then read in
-    /// transactions.
+    /// engine or node cannot keep a version for the duration of a scan. The caller must then use ordinary
+    /// transactions instead.
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         Ok(None)
     }

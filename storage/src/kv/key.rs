@@ -78,8 +78,8 @@ pub mod subspace {
     pub const SEARCH: u8 = b'x';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Index of the access control lists by grantee. This subspace also records which mailboxes of other
-    /// accounts a user has unsubscribed from.
+    /// Index of the access control lists by grantee. This subspace also records that a user has unsubscribed
+    /// from another account's mailbox.
     pub const GRANT: u8 = b'h';
     /// Lease of the node that makes backups, and the result of the last backups.
     pub const BACKUP: u8 = b'k';
@@ -87,7 +87,7 @@ pub mod subspace {
     pub const REPORT: u8 = b'e';
     /// Audit log: what administrators and users have changed.
     pub const AUDIT: u8 = b'H';
-    /// Index of the accounts with push subscriptions, and the lease of the node that sends push
+    /// Index of the accounts that have push subscriptions, and the lease of the node that sends push
     /// notifications.
     pub const PUSH: u8 = b'P';
     /// Results of the daily checks, and accepted findings.

@@ -16,7 +16,7 @@ use crate::Result;
 
 /// Interval at which the holder renews its lease.
 pub const RENEW_INTERVAL: Duration = Duration::from_secs(5);
-/// A lease that is unchanged for this long, on the observer's monotonic clock, can be taken over.
+/// A node may take over a lease that has not changed for this long, by that node's monotonic clock.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Offset of the holder's data format in a lease. The first release did not write a data format.
@@ -68,9 +68,9 @@ impl Lease {
         run.await
     }
 
-    /// Acquires or renews the lease, and returns `None`. If the lease is held by another node that runs this
-    /// release or a newer one, changes nothing and returns the lease's value. `taken` is a value that is
-    /// known to have expired: a lease with that value is taken over.
+    /// Tries to acquire or renew the lease. Returns `None` on success. If another node holds the lease and
+    /// runs this release or a newer one, changes nothing and returns the lease's value. `taken` is a value
+    /// that is known to have expired: a lease with that value is taken over.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)

@@ -31,9 +31,9 @@ impl<T: PartialEq> LastSeen<T> {
         changed
     }
 
-    /// Returns how long the value has been unchanged, assuming that a read started at `before_read` still saw
-    /// it. The exact moment of a read is unknown, so the result is a lower bound: from the end of the first
-    /// read to the start of the last read.
+    /// Returns how long the value has been unchanged. `before_read` is the start time of a read that returned
+    /// the same value. The exact moment of a read is unknown, so the result is a lower bound: the time from
+    /// the end of the first read to the start of the last read.
     pub(crate) fn unchanged_for(&self, before_read: Instant) -> Duration {
         before_read.saturating_duration_since(self.since)
     }

@@ -78,7 +78,7 @@ impl MemoryState {
         changed.iter().for_each(|key| self.trim(key));
     }
 
-    /// Drops the values of a key that no readable version sees.
+    /// Drops a key's old values once they are no longer visible at any readable version.
     fn trim(&mut self, key: &Bytes) {
         let Some(history) = self.keys.get_mut(key) else { return };
         let seen = history.iter().rposition(|(version, _)| *version <= self.oldest).unwrap_or(0);

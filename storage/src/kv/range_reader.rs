@@ -79,8 +79,8 @@ impl<'t> RangeReader<'t> {
         Ok(pairs)
     }
 
-    /// Returns the next key of the engine or the overlay, with its value, or with `None` if the key is
-    /// deleted.
+    /// Returns the next key and its value, from either the engine or the overlay. The value is `None` if the
+    /// key is deleted.
     fn merge_one(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>> {
         let (mut begin, mut end) =
             (Bound::Included(&self.range.begin[..]), Bound::Excluded(&self.range.end[..]));

@@ -19,7 +19,8 @@ pub(super) struct RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// Creates the policy for idempotent closures, which change nothing more if an earlier run was committed.
+    /// Creates the policy for idempotent closures. Running such a closure again after a commit has no further
+    /// effect.
     pub(super) fn idempotent() -> Self {
         Self { repeatable: true, ..Self::default() }
     }

@@ -45,9 +45,9 @@ impl Transaction {
     }
 
     /// Returns whether data may be written in `format`. This requires that every node of the cluster can read
-    /// the format; stopped nodes count, removed nodes do not. Until then, during an upgrade, the caller
-    /// writes the earlier form, which all releases read. Once this function has returned true, no node can be
-    /// downgraded to a release that cannot read the format.
+    /// the format. Stopped nodes count, but removed nodes do not. During an upgrade the result may be false.
+    /// The caller then writes the earlier form, which all releases read. Once this function has returned
+    /// true, no node can be downgraded to a release that cannot read the format.
     ///
     /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
     /// which has no node list, only running nodes count.
@@ -146,15 +146,15 @@ impl Transaction {
         self.fold(key.clone(), Atomic::Min(value), Mutation::Min(key, value));
     }
 
-    /// Sets a key in which the commit replaces the ten octets at `offset` by its versionstamp. This
-    /// transaction does not see the key.
+    /// Sets a versionstamped key: the commit replaces the key's ten octets at `offset` by the versionstamp.
+    /// This transaction does not see the key.
     pub fn set_versionstamped_key(&mut self, key: impl Into<Bytes>, offset: usize, value: impl Into<Bytes>) {
         let (key, value) = (key.into(), value.into());
         self.write(Mutation::SetVersionstampedKey { key, offset, value });
     }
 
-    /// Sets a value in which the commit replaces the ten octets at `offset` by its versionstamp. This
-    /// transaction cannot read the key afterwards.
+    /// Sets a versionstamped value: the commit replaces the value's ten octets at `offset` by the
+    /// versionstamp. This transaction cannot read the key afterwards.
     pub fn set_versionstamped_value(
         &mut self,
         key: impl Into<Bytes>,

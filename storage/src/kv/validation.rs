@@ -23,7 +23,7 @@ impl Mutation {
         octets + OVERHEAD_OCTETS
     }
 
-    /// Fails with `TooLarge` or `Invalid` if no transaction may contain this mutation.
+    /// Fails with `TooLarge` or `Invalid` if this mutation is not allowed in a transaction.
     pub(crate) fn check(&self) -> Result<()> {
         match self {
             Self::Set(key, value) => check_value(value).and_then(|()| check_key(key)),

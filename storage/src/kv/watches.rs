@@ -24,7 +24,8 @@ pub(crate) struct WatchRegistry {
 #[derive(Default)]
 struct WatchedKey {
     changed: Arc<Notify>,
-    // Number of guards. The count of the `Arc` cannot replace it, because that falls outside the lock.
+    // Number of guards. The `Arc`'s reference count cannot be used instead, because it is decremented only
+    // after the lock has been released.
     watchers: usize,
 }
 

@@ -18,8 +18,7 @@ use crate::limits::DOMAIN_KEYS_CACHED;
 use crate::types::{DomainId, Secret, Timestamp};
 use crate::{Error, Result};
 
-/// How long an unwrapped key is cached, and thus how long other nodes can still use a key after it was
-/// erased.
+/// How long an unwrapped key is cached. After a key is erased, other nodes can still use it for this long.
 const KEPT: Duration = Duration::from_secs(60);
 /// First octets of a domain key's copy in the object store.
 const MAGIC: &[u8; 8] = b"sternaK1";
@@ -143,8 +142,8 @@ pub(in crate::bodies) fn decode_copy(mut octets: &[u8]) -> Result<(DomainId, Wra
     Ok((domain, WrappedDomainKey(crate::bodies::records::body::take(&mut octets)?)))
 }
 
-/// Domain id of the check value, a wrapped key that is stored only to detect a wrong cluster key. No domain
-/// has this id.
+/// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
+/// cluster key. No real domain has this id.
 const NO_DOMAIN: DomainId = DomainId(u64::MAX);
 
 async fn check(db: &Database, cluster: &ClusterKey) -> Result<()> {

@@ -109,8 +109,8 @@ fn compress(plain: &[u8], out: &mut Vec<u8>) -> bool {
     }
 }
 
-/// Decrypts and decompresses a frame whose plaintext is `plain_octets` long. Never allocates a larger result
-/// buffer, even if the frame declares a larger size.
+/// Decrypts and decompresses a frame whose plaintext is `plain_octets` long. Allocates at most `plain_octets`
+/// for the result, even if the frame declares a larger size.
 pub(in crate::bodies) fn open(
     key: &BodyKey,
     frame: FrameNumber,

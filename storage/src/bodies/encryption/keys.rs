@@ -93,7 +93,7 @@ impl DomainKey {
         Self(random_key())
     }
 
-    /// Creates a key for the body; returns the key both plain and wrapped.
+    /// Creates a key for the body. Returns the plain key and its wrapped form.
     pub(in crate::bodies) fn new_body_key(&self, body: BodyId) -> (BodyKey, WrappedKey) {
         let key = random_key();
         let mut wrapped = [0; WRAPPED_KEY_OCTETS];

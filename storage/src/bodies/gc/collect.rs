@@ -1,5 +1,5 @@
 //! Runs all steps of garbage collection, and implements the step that deletes bodies without references. Each
-//! step decides on a deletion in the same transaction in which it checks that nothing needs the object
+//! step uses a single transaction to check that nothing needs an object and to decide on its deletion
 //! (invariant I5, docs/architecture.md).
 
 use std::time::Duration;

@@ -52,7 +52,7 @@ impl BodyStore {
     }
 
     /// Processes one pending object. `last` is when deletion of the object was last requested. Returns the
-    /// value of `last` for the next run, or `None` if it need not be remembered.
+    /// value of `last` for the next run, or `None` if the next run does not need that time.
     async fn process_pending(
         &self,
         (name, upload): (ObjectName, PendingObject),

@@ -90,8 +90,7 @@ impl BodyStore {
         self.inner.db.run(async |tx| look(tx, segment, delay).await).await
     }
 
-    /// Adds the live bodies of a segment to the draft of a new segment, and writes each draft that becomes
-    /// full.
+    /// Adds the live bodies of a segment to the draft of a new segment. Writes the draft whenever it is full.
     async fn copy_live_bodies(
         &self,
         segment: SegmentId,
@@ -152,8 +151,8 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         tx.clear(keys::garbage_octets(segment));
         return Ok(SegmentLiveness::Nothing);
     };
-    // While the segment is pending, more body records may still be changed to point to it, so its live
-    // content is not known yet.
+    // While the segment is pending, more bodies may still be assigned to it. Its live content is
+    // therefore not known yet.
     let name = ObjectName::Segment(segment);
     if tx.get(&name.key()).await?.is_some() {
         return Ok(SegmentLiveness::Nothing);

@@ -72,8 +72,9 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Moves unreferenced objects from the pending objects to the index, unless they are already due. Does
-    /// nothing while any node runs the first release, because such a node would not find them in the index.
+    /// Moves unreferenced objects from the list of pending objects to the index. Objects that are already due
+    /// for deletion are not moved. Does nothing while any node runs the first release, because such a node
+    /// would not find objects in the index.
     pub(super) async fn index_unreferenced(
         &self,
         pending: &[(ObjectName, PendingObject)],

@@ -71,7 +71,8 @@ impl Bucket {
         }
     }
 
-    /// Returns the request counters since the bucket was opened. Requests to a folder are not counted.
+    /// Returns the counters of requests made since the bucket was opened. Requests to a folder are not
+    /// counted.
     pub fn meter(&self) -> &Arc<RequestMetrics> {
         &self.meter
     }

@@ -188,8 +188,8 @@ impl CapabilityTest<'_> {
         Ok(())
     }
 
-    /// Deletes the objects of this test, and any objects that are left over from interrupted tests and are
-    /// more than a day old.
+    /// Deletes the objects of this test. Also deletes leftovers of interrupted tests once they are more than
+    /// a day old.
     async fn tidy(&self) {
         let now = Timestamp::now().as_millis();
         let all = self.objects.at(&Path::from(FOLDER));

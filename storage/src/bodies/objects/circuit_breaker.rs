@@ -1,6 +1,6 @@
-//! Circuit breaker for the object store, with one circuit for reads and one for writes, because a bucket that
-//! is full or read-only stays readable. While a circuit is open, interactive callers fail at once, except for
-//! one probe per interval. Tasks that wait for the object store are woken by the first answer to any request.
+//! Circuit breaker for the object store. Reads and writes have separate circuits, because a full or read-only
+//! bucket stays readable. While a circuit is open, interactive callers fail at once, except for one probe per
+//! interval. Tasks that wait for the object store are woken by the first answer to any request.
 
 use std::time::Duration;
 
@@ -79,8 +79,8 @@ impl CircuitBreaker {
         self.0.borrow().failures()
     }
 
-    /// Waits until the object store has recovered from a failure that is newer than the snapshot `known`: a
-    /// read or write has failed since the snapshot, and the corresponding circuit has closed again.
+    /// Waits until the object store has recovered from a failure that is newer than the snapshot `known`.
+    /// That is the case once a read or write has failed since the snapshot and its circuit has closed again.
     pub(super) async fn is_back_after(&self, known: Failures) {
         let is_back = |seen: &Circuits| {
             let Failures { reads, writes } = seen.failures();

@@ -1,6 +1,6 @@
-//! Requests to the object store: each has a timeout, is retried after faults until the retry timeout, and
-//! counts towards a limit of concurrent requests. Object names are unique, so correctness never depends on
-//! conditional requests.
+//! Sends requests to the object store. Each request has a timeout and counts towards a limit of concurrent
+//! requests. After a fault, a request is retried until the retry timeout expires. Object names are unique, so
+//! correctness never depends on conditional requests.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -37,8 +37,8 @@ pub(crate) struct ObjectClient {
 }
 
 impl ObjectClient {
-    /// Creates a client. Before it sends any other request to a shared bucket, it checks that the bucket has
-    /// the ownership marker that `claim` describes. `None` skips that check.
+    /// Creates a client. `claim` describes the expected ownership marker of a shared bucket. The client
+    /// checks the marker before it sends any other request. If `claim` is `None`, the check is skipped.
     pub(crate) fn new(bucket: Bucket, patience: Duration, claim: Option<ExpectedOwner>) -> Arc<Self> {
         let claim = claim.filter(|_| bucket.is_shared());
         let permits = bucket.remote.as_ref().map_or(Semaphore::MAX_PERMITS, |remote| remote.requests);

@@ -1,6 +1,6 @@
-//! Completes a multipart upload. A service may need minutes to join the parts, but a lost request must be
-//! repeated soon. The request is therefore sent again without cancelling the earlier requests. Between
-//! requests the client checks whether the object exists.
+//! Completes a multipart upload. A missing answer can mean that the request was lost, or that the service is
+//! still joining the parts, which may take minutes. The client therefore repeats the request soon, but does
+//! not cancel the earlier requests. Between requests the client checks whether the object exists.
 
 use std::time::Duration;
 

@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use crate::types::Secret;
 use crate::{Error, Result};
 
-/// How long the content of a credentials file is used before the file is read again, and thus how long the
-/// old key is used after a rotation.
+/// How long the content of a credentials file is cached. After a key rotation, the old key may be used for
+/// this long.
 const READ_EVERY: Duration = Duration::from_secs(60);
 /// Maximum size of a credentials file.
 const FILE_OCTETS: u64 = 64 * 1024;
@@ -29,8 +29,8 @@ pub(super) fn from_env(names: &[&str]) -> Secrets {
     names.iter().filter_map(named).collect()
 }
 
-/// Parses the `name = value` lines of a file that are outside any section or in the section `[default]`. Both
-/// the format of AWS's tools and a plain list of variables work.
+/// Parses the `name = value` lines of a file. Lines in sections other than `[default]` are skipped. Accepts
+/// both the format of AWS's tools and a plain list of variables.
 pub(super) fn from_file(path: &Path) -> Result<Secrets> {
     let wrong = |what: String| Error::Invalid(format!("{}: {what}", path.display()).into());
     let length = std::fs::metadata(path).map_err(|error| wrong(error.to_string()))?.len();

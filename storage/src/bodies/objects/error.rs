@@ -95,9 +95,9 @@ pub(super) fn into_storage_error(error: E) -> Error {
     }
 }
 
-/// Converts the error of a write. On a write, "not found" never refers to the object. It refers to the bucket
-/// or the upload, or comes from a proxy in front of a service that is starting. That error is therefore
-/// treated as temporary.
+/// Converts the error of a write, and treats "not found" as temporary. On a write, "not found" never refers
+/// to the object. It usually refers to the bucket or the upload. A proxy may also send it while the service
+/// behind the proxy is starting.
 pub(super) fn sorted_write(error: E) -> Error {
     match error {
         E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),

@@ -42,8 +42,8 @@ impl Bucket {
     }
 }
 
-/// Returns the object's name. It contains the cluster's id, since the bucket's owner is not checked yet when
-/// a node starts.
+/// Returns the object's name. The name contains the cluster's id, because a starting node uses the object
+/// before it has checked the bucket's owner.
 fn name(cluster: [u8; 16], node: u64) -> String {
     format!("node-{}-{node}", BodyId(cluster))
 }

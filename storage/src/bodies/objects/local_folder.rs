@@ -1,6 +1,6 @@
 //! A local folder as an object store, in which writes and deletions are durable when they return. The
-//! `object_store` crate syncs only writes: an object that it deletes may reappear after a power loss,
-//! although no record names it any more.
+//! `object_store` crate syncs only writes. With that crate alone, a deleted object could reappear after a
+//! power loss, and no record would refer to the object any more.
 
 use std::fmt;
 use std::fs::DirEntry;

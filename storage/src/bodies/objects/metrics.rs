@@ -1,5 +1,5 @@
-//! Counts requests to the object store where they leave the process: every attempt, every page of a listing
-//! and every part. Also computes what the requests cost.
+//! Counts requests to the object store in the HTTP client. Every attempt, every page of a listing and every
+//! part counts as one request. Also computes what the requests cost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -68,8 +68,8 @@ impl RequestKind {
         }
     }
 
-    /// Returns the list price of S3 Standard (us-east-1, 2026) in nanodollars: 0.005 dollars for a thousand
-    /// writes or listings, 0.0004 for a thousand reads; deletions are free.
+    /// Returns the price of one request in nanodollars, at the list price of S3 Standard (us-east-1, 2026). A
+    /// thousand writes or listings cost $0.005, a thousand reads cost $0.0004, and deletions are free.
     fn nanodollars(self) -> u64 {
         match self {
             Self::Put | Self::Part | Self::Multipart | Self::List => 5_000,

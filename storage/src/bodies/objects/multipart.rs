@@ -107,8 +107,8 @@ fn is_unknown_upload(error: &object_store::Error) -> bool {
 }
 
 impl MultipartWrite {
-    /// Returns the id by which any process can abort the upload; `None` for an upload to a folder, which
-    /// never has to be aborted that way.
+    /// Returns the id by which any process can abort the upload. Returns `None` for an upload to a folder,
+    /// because no other process has to abort such an upload.
     pub(crate) fn id(&self) -> Option<&[u8]> {
         match &self.handle {
             Handle::ById { id, .. } => Some(id.as_bytes()),

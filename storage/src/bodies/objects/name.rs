@@ -71,7 +71,7 @@ impl ObjectName {
         Self::read(KeyReader::new(key, subspace::UPLOAD)?)
     }
 
-    /// Returns the name in a key by which a migration records an object.
+    /// Returns the object name in the key of a migration's record.
     pub(crate) fn from_migration_key(key: &[u8]) -> Result<Self> {
         let mut reader = KeyReader::new(key, subspace::MIGRATION)?;
         reader.u8()?;

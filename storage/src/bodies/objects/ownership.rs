@@ -21,8 +21,8 @@ use crate::{Error, Result};
 const NAME: &str = "cluster";
 /// Start of the marker's content. The cluster's id follows.
 const START: &str = "sterna cluster ";
-/// How long a successful check of the marker is cached. Deleting a missing object triggers this check, and
-/// such deletions come in large numbers.
+/// How long a successful check of the marker is cached. Each attempt to delete a missing object triggers this
+/// check, and there can be many such attempts in a row.
 const SEEN_FOR: Duration = Duration::from_secs(1);
 
 impl ObjectClient {

@@ -1,7 +1,7 @@
 //! Packs staged bodies into segments, then changes their records to the new location. A segment is durable
-//! before any record names it. A record changes only if its body is still at the location from which it was
-//! read. After a crash at any point, each body is either still staged or in the segment, and the upload
-//! record lets garbage collection find an unfinished segment.
+//! before any record refers to it. A record changes only if its body has not moved since the body was read.
+//! After a crash at any point, each body is either still staged or in the segment. Garbage collection finds
+//! an unfinished segment through its upload record.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ pub struct PackTotals {
     pub segments: u64,
 }
 
-/// Location from which a body was read. Its record is changed only if the body is still there.
+/// Location from which a body was read. The body's record is changed only if the body is still there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::bodies) enum PackedFrom {
     /// In the metadata.
@@ -142,7 +142,7 @@ impl BodyStore {
     }
 
     /// Records an upload, then writes the segment's object. The object is durable when this returns, but no
-    /// body record names it yet.
+    /// body record refers to it yet.
     pub(in crate::bodies) async fn put_segment(
         &self,
         builder: Builder,
@@ -217,8 +217,8 @@ impl BodyStore {
         Ok(true)
     }
 
-    /// Changes the records of bodies to point to the segment that contains them, in transactions of limited
-    /// size. First waits for the standbys to copy the segment.
+    /// Waits for the standbys to copy a segment, then changes the records of the segment's bodies to point to
+    /// the segment. Uses transactions of limited size.
     pub(in crate::bodies) async fn switch_locations(
         &self,
         segment: SegmentId,

@@ -26,8 +26,8 @@ const LONGEST_WAIT: Duration = Duration::from_secs(10);
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 /// A standby counts as gone once its last announcement is this old.
 const SILENT_AFTER: Duration = Duration::from_secs(20);
-/// Packing does not wait for standbys while the staged bodies would fill this many segments. This limits the
-/// growth of the metadata.
+/// If the staged bodies would fill at least this many segments, packing does not wait for standbys. This
+/// limits the growth of the metadata.
 const MOST_WAITING_SEGMENTS: u64 = 8;
 
 impl BodyStore {

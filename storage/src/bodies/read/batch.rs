@@ -40,7 +40,7 @@ enum OpenState {
 }
 
 impl OpenState {
-    /// Returns the octets that the body takes in memory once it is loaded; 0 for one that will be streamed.
+    /// Returns the octets of memory that the loaded body needs. Returns 0 if the body will be streamed.
     fn octets(&self) -> u64 {
         match self {
             Self::Loaded(plain) => plain.len() as u64,
@@ -60,7 +60,7 @@ impl BodyStore {
     /// Opens bodies in the given order. Short bodies are loaded in advance, in batches of up to
     /// `ahead_octets`. A batch always contains at least one body. The next batch is loaded once the caller
     /// has consumed the previous batch. Long bodies are streamed when they are read. A body that cannot be
-    /// opened yields an error in its position, and the stream continues.
+    /// opened appears in the stream as an error, and the stream continues.
     pub fn read_many(
         &self,
         ids: Vec<BodyId>,
@@ -80,7 +80,7 @@ impl BodyStore {
         })
     }
 
-    /// Opens as many leading `ids` as fit into `ahead_octets`, but at least one.
+    /// Opens the first bodies in `ids`: as many as fit into `ahead_octets`, but at least one.
     async fn open_together(
         &self,
         ids: &[BodyId],

@@ -57,8 +57,8 @@ pub(crate) fn references(id: BodyId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::REFERENCE).fixed(&id.0).finish())
 }
 
-/// Returns the key range of the references to a body from one account's messages. Expunged messages are not
-/// included.
+/// Returns the key range of the references that one account's messages hold on a body. Expunged messages are
+/// not included.
 pub(crate) fn references_of_messages(id: BodyId, account: AccountId) -> KeyRange {
     let key = KeyWriter::new(subspace::REFERENCE).fixed(&id.0).u8(Owner::MESSAGE).u64(account.0);
     KeyRange::prefix(&key.finish())

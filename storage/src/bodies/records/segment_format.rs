@@ -98,7 +98,7 @@ impl Trailer {
         Ok(Self { footer_octets, entries, crc })
     }
 
-    /// Creates the trailer for `footer`, treating those octets as a footer with this many entries.
+    /// Creates a matching trailer for the octets in `footer`. `entries` is the number of entries to declare.
     #[cfg(any(test, fuzzing))]
     pub(crate) fn for_footer(footer: &[u8], entries: usize) -> Self {
         Self { footer_octets: footer.len(), entries, crc: crc32c::crc32c(footer) }

@@ -184,7 +184,7 @@ async fn unreferenced_objects_are_kept_for_grace_period() {
     assert_eq!(
         house.count(ObjectName::keys()).await,
         0,
-        "pending objects are read by each run, so these must not be pending"
+        "unreferenced objects must not be pending, because each run reads all pending objects"
     );
     assert_eq!(house.verify().await, []);
     for left in [2, 1, 0] {
@@ -273,7 +273,7 @@ async fn corrupt_upload_record_does_not_block_others() {
     assert_eq!(house.files().len(), 0);
 }
 
-/// On a single server with a full disk no commit succeeds until an object is deleted.
+/// On a single server with a full disk, no commit succeeds until an object is deleted.
 #[tokio::test]
 async fn full_disk_does_not_prevent_object_deletion() {
     let is_full = Arc::<AtomicBool>::default();

@@ -115,7 +115,8 @@ async fn batch_read_respects_memory_limit() {
         ids.push(house.put(&noise(u64::from(uid), 1_000), owner(uid)).await);
     }
     let bodies = house.reopened().await;
-    // A scan caches a body only on the second read, so the cache shows how far the second scan has read.
+    // A scan caches a body only on the second read. After two scans, the cache therefore shows how far the
+    // second scan has read.
     bodies.read_many(ids.clone(), 10_000).try_collect::<Vec<_>>().await.expect("opens");
     let mut readers = Box::pin(bodies.read_many(ids.clone(), 10_000));
     let first = readers.try_next().await.expect("opens").expect("exists");

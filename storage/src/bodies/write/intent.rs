@@ -8,8 +8,8 @@ use crate::bodies::store::BodyStore;
 use crate::kv::Transaction;
 use crate::limits::ABANDONED_OBJECT_CLEANUP;
 
-/// Record of an upload in progress. If this value is dropped before the object's record is committed, the
-/// upload is recorded as abandoned; after that commit, dropping it has no effect.
+/// Record of an upload in progress. Dropping this value marks the upload as abandoned, unless the object's
+/// record has already been committed.
 pub(in crate::bodies) struct UploadIntent {
     bodies: BodyStore,
     name: ObjectName,

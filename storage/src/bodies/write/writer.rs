@@ -112,8 +112,8 @@ impl BodyWriter {
         if self.size > BODY_OCTETS {
             return Err(Error::TooLarge(format!("body of more than {BODY_OCTETS} octets").into()));
         }
-        // The last frame is marked as such when it is sealed, so a full frame is not sealed until more octets
-        // follow.
+        // Sealing must know whether a frame is the last frame. A full frame is therefore not sealed until
+        // more octets follow.
         while self.plain.len() + octets.len() > FRAME_OCTETS {
             let (head, rest) = octets.split_at(FRAME_OCTETS - self.plain.len());
             octets = rest;
@@ -202,7 +202,7 @@ impl BodyWriter {
         Ok(())
     }
 
-    /// Sends the sealed octets to the sink once they fill a part, or a batch of pieces.
+    /// Sends the sealed octets to the sink once they fill an upload part or a batch of pieces.
     async fn flush(&mut self) -> Result<()> {
         if let Sink::Object(upload) = &mut self.sink {
             let sent = upload.push(&mut self.sealed).await;

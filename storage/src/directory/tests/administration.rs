@@ -65,7 +65,7 @@ async fn further_web_session_ends_oldest() {
     directory.delete_web_session(ann, [1; 16]).await.expect("deleted");
     assert_eq!(stored(1).await, None);
     directory.put_web_session(ann, &session(99, 1000)).await.expect("stored");
-    assert_eq!(stored(most).await, None, "expired ones are removed");
+    assert_eq!(stored(most).await, None, "expired sessions are removed");
     directory.delete_account(ann).await.expect("deleted");
     assert_eq!(stored(99).await, None);
     assert!(matches!(directory.put_web_session(ann, &session(1, 1)).await, Err(Error::NotFound(_))));

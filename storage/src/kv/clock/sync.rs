@@ -72,8 +72,8 @@ impl Clock {
         if is_old() {
             match self.inner.sync_lock.try_lock() {
                 Ok(_turn) => self.sync_locked(&monotonic).await?,
-                // Another task is syncing. Waiting for its result, instead of syncing too, keeps callers from
-                // timing out one after the other while the store is unavailable.
+                // Another task is syncing, so wait for its result. If each caller synced in turn, the callers
+                // would time out one after the other while the store is unavailable.
                 Err(_) => drop(self.inner.sync_lock.lock().await),
             }
             if is_old() {
@@ -140,7 +140,7 @@ impl Database {
         self.unread_clock().clock().await.cloned()
     }
 
-    /// Returns how far this node's local replica is behind the store, by comparing the time stored in each;
+    /// Returns how far this node's local replica lags behind the store, by comparing their stored times.
     /// `None` if there is no replica or the replica is empty. Even an up-to-date replica can show a lag of a
     /// few seconds, because the time is stored only every few seconds.
     pub async fn replica_lag(&self) -> Result<Option<Duration>> {

@@ -100,7 +100,7 @@ async fn retry_temporary<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T, S
 #[derive(Default)]
 struct Ran {
     done: Vec<CommittedTransaction>,
-    /// Transactions that ended with `CommitUnknown`, each with the key where it wrote its versionstamp.
+    /// Transactions that ended with `CommitUnknown`, each paired with the key that holds its versionstamp.
     unknown: Vec<(Bytes, CommittedTransaction)>,
 }
 

@@ -8,8 +8,8 @@ use crate::{Error, Result, limits};
 /// Selects the FoundationDB database and the key prefix within it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundationDbConfig {
-    /// Cluster file. With `None`, the file named by `FDB_CLUSTER_FILE` is used if that variable is set, and
-    /// otherwise `/etc/foundationdb/fdb.cluster`.
+    /// Cluster file. With `None`, the path comes from `FDB_CLUSTER_FILE`. If that variable is not set either,
+    /// the path is `/etc/foundationdb/fdb.cluster`.
     pub cluster_file: Option<PathBuf>,
     /// Client library. `None`: the system's `libfdb_c.so`. A process can load only one client library.
     pub client_library: Option<PathBuf>,

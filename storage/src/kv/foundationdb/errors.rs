@@ -23,8 +23,8 @@ use ::foundationdb::{FdbError, FdbResult};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// Runs a read within the read timeout. Retries while a storage server lags, so `ask` must begin a new
-/// transaction each time.
+/// Runs a read within the read timeout, and retries while a storage server lags. `ask` must begin a new
+/// transaction for each attempt.
 pub(super) async fn read<T, F>(mut ask: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Result<FdbResult<T>>>,
@@ -50,7 +50,7 @@ fn is_lagging(error: FdbError) -> bool {
     matches!(error.code(), 1009 | 1037)
 }
 
-/// Waits for the result of a commit. After any error except `CommitUnknown` nothing was changed.
+/// Waits for the result of a commit. Any error except `CommitUnknown` means that nothing was changed.
 pub(super) async fn commit<T>(answer: impl Future<Output = Result<T, FdbError>>) -> Result<T> {
     match tokio::time::timeout(limits::FOUNDATIONDB_COMMIT_TIMEOUT, answer).await {
         Ok(outcome) => outcome

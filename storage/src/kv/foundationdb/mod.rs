@@ -8,7 +8,7 @@
 //!
 //! - **Client library:** loaded by `sterna-fdb-client` when the engine is opened; its network thread runs
 //!   until [`stop_client`]. With any other engine it is not loaded.
-//! - **Read versions:** the client library batches the requests for them, so that one request serves all
+//! - **Read versions:** the client library batches read version requests, so that one request serves all
 //!   callers on a node.
 //! - **Reads** are snapshot reads at the version of our transaction, which tracks its own conflict ranges and
 //!   submits them with the commit.

@@ -33,8 +33,8 @@ pub struct LocalConfig {
     pub log_segment_octets: u64,
     /// How long a read version can be used.
     pub transaction_life: Duration,
-    /// Interval before the first scan of a log segment that is kept only for large values. The interval
-    /// doubles with each scan.
+    /// A log segment that is kept only for large values is scanned repeatedly. This is the interval before
+    /// the first scan. The interval doubles with each scan.
     pub value_look: Duration,
 }
 

@@ -1,5 +1,5 @@
-//! Input queue of the commit thread. It holds transactions, up to a limit on their total size, and events
-//! such as the outcome of earlier log entries.
+//! Input queue of the commit thread. It holds transactions and events, such as the outcome of an earlier log
+//! entry. The total size of the queued transactions is limited.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -181,7 +181,7 @@ impl<E> CommitQueueState<E> {
         NextAction::Refuse(self.commits.drain(..).collect(), reason)
     }
 
-    /// Removes from the queue the transactions that go into the next log entry.
+    /// Dequeues the transactions for the next log entry.
     fn take_some(&mut self) -> Vec<PendingCommit> {
         let mut octets = 0;
         let mut taken = Vec::new();

@@ -86,8 +86,8 @@ impl ConflictWindow {
         while self.ranges.pop_front_if(|(version, _)| *version <= floor).is_some() {}
     }
 
-    /// Rolls back the versions later than `applied`; they were not committed and will be reused. The keys
-    /// that they wrote count as written at `applied`, so that current reads do not conflict with them. Older
+    /// Rolls back the versions later than `applied`. These versions were not committed and will be reused.
+    /// Their keys count as written at `applied`, so that current reads of those keys do not conflict. Older
     /// reads may conflict needlessly, because the previous write versions are lost.
     pub(crate) fn roll_back(&mut self, Version(applied): Version) {
         self.points.values_mut().for_each(|version| *version = applied.min(*version));
@@ -111,8 +111,8 @@ impl ConflictWindow {
     }
 }
 
-/// Returns the range of all keys that a versionstamped key can become, so that reads that overlap this range
-/// conflict.
+/// Returns the range of all keys that a versionstamped key can become. Any read that overlaps this range
+/// conflicts with the write.
 fn stamped_range(key: &Bytes, offset: usize) -> KeyRange {
     let mut end = key[..offset].to_vec();
     end.extend_from_slice(&[0xff; 11]);

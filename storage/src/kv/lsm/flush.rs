@@ -46,7 +46,7 @@ impl<E> FlushWorker<E> {
         self.flush_sealed()
     }
 
-    /// Raises the oldest readable version, and frees the data that only reads at older versions needed.
+    /// Raises the oldest readable version, and frees the data that belongs only to older versions.
     fn expire_versions(&mut self) {
         let (now, visible) = (Instant::now(), self.store.latest_version());
         if self.version_times.back().is_none_or(|(_, version)| *version < visible) {

@@ -18,8 +18,8 @@ fn entry(octets: &Bytes) -> Result<()> {
             assert_eq!(&octets[*at..*at + value.len()], value);
         }
     }
-    // The builder stores all values of a transaction inline or none, so it cannot re-encode a batch that
-    // mixes the two forms.
+    // The builder stores either all or none of a transaction's values inline. It therefore cannot re-encode a
+    // batch that mixes the two forms.
     let Some(written) = again(&batch) else { return Ok(()) };
     let read = WriteBatch::decode(&written).expect("decodes");
     assert_eq!(again(&read).expect("not mixed"), written);

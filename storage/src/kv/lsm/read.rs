@@ -162,8 +162,8 @@ pub(crate) struct FullScan {
 const SPACE_CHECK_PAIRS: u64 = 1024;
 
 impl FullScan {
-    /// Ends the scan with `DiskFull` when less than `reserve_octets` of disk space is free, since no log
-    /// segment is deleted during the scan and the disk could fill up.
+    /// Makes the scan end with `DiskFull` when less than `reserve_octets` of disk space is free. The disk
+    /// could otherwise fill up, because no log segment is deleted during the scan.
     pub(crate) fn with_reserve(self, reserve_octets: u64) -> Self {
         Self { reserve_octets, ..self }
     }

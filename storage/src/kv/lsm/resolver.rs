@@ -37,9 +37,9 @@ impl Resolver {
         let mut builder = WriteBatchBuilder::new(prefix, Version(self.next_version));
         let mut waiting = Vec::with_capacity(pending.len());
         for pending in pending {
-            // If the caller has stopped waiting, it may already have reported a failure, so the transaction
-            // must not be committed. Transactions that relocate values (`inline`) never have a caller, so
-            // they are exempt.
+            // A caller that has stopped waiting may already have reported a failure. Its transaction must
+            // therefore not be committed. Transactions that relocate values (`inline`) are exempt, because
+            // they never have a caller.
             if !pending.inline && pending.done.is_closed() {
                 continue;
             }

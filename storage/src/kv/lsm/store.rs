@@ -2,7 +2,7 @@
 //! tree.
 //!
 //! The sequence number of an item is its version times 16. Flush and compaction use the numbers between two
-//! versions, so that a reader sees the files from before or after a flush or compaction, never a mixture.
+//! versions. A reader therefore sees either the old set of files or the new set, never a mixture.
 //! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
 //! The position at which that prefix ends is stored under [`values::APPLIED`].
 
@@ -27,7 +27,7 @@ use crate::{Error, Result, durable_fs, limits};
 const SEQNO_GAP_BITS: u32 = 4;
 /// Commits wait for compaction while level 0 has more than this many runs.
 const TOP_LEVEL_RUNS: usize = 20;
-/// Maximum number of attempts to open a tree while some of its files are being deleted.
+/// Maximum number of attempts to open a tree. An attempt can fail if files are deleted concurrently.
 const OPENINGS: usize = 4;
 /// Commits wait for the flush while more than this many memtables are sealed.
 const SEALED_MEMTABLES: usize = 3;
@@ -250,8 +250,8 @@ impl LsmStore {
         *floor = version.max(*floor);
     }
 
-    /// Resets `counter` before a flush or compaction, so that the flush or compaction gets a sequence number
-    /// between those of the last applied version and the next version.
+    /// Resets `counter` before a flush or compaction. That operation then gets a sequence number above the
+    /// last applied version's and below the next version's.
     pub(crate) fn reset_seqno(&self) {
         let applied = self.applied.lock();
         self.counter.set(item_seqno(applied.version) + 1);
@@ -286,9 +286,9 @@ impl LsmStore {
         self.full_scans.load(Ordering::Acquire) > 0
     }
 
-    /// Handles a failed flush or compaction, which is normally retried. If only its last step failed, the
-    /// file `current` already points to a new manifest. The tree in memory does not know that manifest and
-    /// would overwrite it, so the process must abort, as after a failed sync.
+    /// Handles a failed flush or compaction. Normally the operation is retried. But if only its last step
+    /// failed, the file `current` already points to a new manifest. The tree in memory does not know that
+    /// manifest and would overwrite it. In that case the process must abort, as after a failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join("current"));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
@@ -315,7 +315,7 @@ impl LsmStore {
     /// Deletes the tables written by a failed compaction, which the `lsm_tree` crate would leave on disk
     /// until the tree is opened again. `before` lists the files that existed when the compaction started.
     pub(crate) fn remove_orphan_tables(&self, before: &BTreeSet<u64>) -> Result<()> {
-        // Wait for a running flush, because its tables are not in the manifest yet either and would look like
+        // Wait for a running flush. Its tables are not in the manifest yet, so they would be mistaken for
         // orphans.
         let _lock = self.tree.get_flush_lock();
         let version = self.tree.current_version();

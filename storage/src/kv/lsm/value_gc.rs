@@ -94,9 +94,9 @@ impl<E> ValueGc<E> {
         Ok(true)
     }
 
-    /// Relocates values to the tree, in transactions that have a read conflict on each key, so that a
-    /// concurrent write is never overwritten. Values that do not fit the commit queue now are relocated after
-    /// the next scan.
+    /// Relocates values to the tree. The transactions have a read conflict range on each key, so a concurrent
+    /// write is never overwritten. If the commit queue is full, the remaining values are relocated after the
+    /// next scan.
     fn relocate_values(&self, segment: u64, live: &[(Bytes, u32)]) {
         let mut moved = 0;
         for (key, length) in live {

@@ -27,10 +27,10 @@ pub(crate) struct TreeWorkers {
 pub(crate) struct WorkerConfig {
     /// How long a version stays readable.
     pub(crate) life: Duration,
-    /// Interval before the first scan of a log segment that is kept only for separated values. The interval
-    /// doubles with each scan.
+    /// A log segment that is kept only for separated values is scanned repeatedly. This is the interval
+    /// before the first scan. The interval doubles with each scan.
     pub(crate) value_scan_interval: Duration,
-    /// Whether all log entries count as committed, so that they are replayed before the threads start.
+    /// Whether all log entries count as committed. If so, they are replayed before the threads start.
     pub(crate) replays: bool,
 }
 

@@ -1,5 +1,5 @@
-//! In-memory engine with seeded faults, for tests of higher layers: calls yield, so that concurrent ones
-//! interleave; commits may end with `CommitUnknown`, and the engine may be unavailable afterwards.
+//! In-memory engine with seeded faults, for tests of higher layers. Each call may yield, so that concurrent
+//! calls interleave. A commit may end with `CommitUnknown`, and the engine may be unavailable afterwards.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
