@@ -301,7 +301,8 @@ fn remote_recipients(envelope: &Envelope) -> u32 {
 /// Returns the reply to an account that has reached its sending limit. It may send again after `wait`.
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
-    if let Ok(wait) = wait.inspect_err(|error| tracing::warn!(%error, "cannot read the sending limit's end"))
+    if let Ok(wait) =
+        wait.inspect_err(|error| tracing::warn!(%error, "cannot read when the sending limit ends"))
     {
         text.push_str(&format!(", try again after {}", date::rfc5322(Timestamp::now().plus(wait))));
     }

@@ -356,7 +356,7 @@ async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.
     let octets = intake.incoming.message.len() / 2 * 5;
     if intake.memory.grow_to(octets, limits::MEMORY_TIMEOUT).await.is_err() {
-        tracing::warn!(id = %intake.id, "no memory to encode the message, it is not changed");
+        tracing::warn!(id = %intake.id, "not enough memory to encode the message, leaving it unchanged");
         return Ok(());
     }
     let message = Bytes::from(std::mem::take(&mut intake.incoming.message));

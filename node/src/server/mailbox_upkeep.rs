@@ -29,7 +29,7 @@ pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, st
                     Err(error) => Err(error),
                 };
                 if let Err(error) = done {
-                    tracing::warn!(%error, "cannot look after all mailboxes, the rest follows tomorrow");
+                    tracing::warn!(%error, "mailbox upkeep failed, will continue tomorrow");
                 }
             }
         };

@@ -100,7 +100,7 @@ impl HttpClient for Collector {
         let problem = answer.as_ref().map_or_else(|error| Some(error.to_string()), refused);
         match (self.is_available.swap(problem.is_none(), Ordering::Relaxed), problem) {
             (true, Some(error)) => {
-                tracing::warn!(%error, "the OpenTelemetry collector takes no traces, dropping them")
+                tracing::warn!(%error, "cannot send traces to the OpenTelemetry collector, dropping them")
             }
             (false, None) => tracing::info!("the OpenTelemetry collector takes traces again"),
             _ => {}
