@@ -3,6 +3,7 @@
 
 use std::io::{self, IsTerminal};
 
+use tracing::Dispatch;
 use tracing_subscriber::filter::{FilterExt, LevelFilter, ParseError, dynamic_filter_fn};
 use tracing_subscriber::layer::{Filter, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
@@ -27,9 +28,23 @@ pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<
         LogFormat::Plain => lines.with_ansi(io::stderr().is_terminal()).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
-    let layers = tracing_subscriber::registry().with(lines.with_filter(asked_each_time(filter)));
-    let started = layers.with(spans.map(SpanExport::layer)).try_init();
+    let started = subscriber(lines, filter, spans).try_init();
     started.map_err(|error| anyhow::anyhow!("logging is already started: {error}"))
+}
+
+/// Combines the layer that writes log lines with the export of spans.
+fn subscriber(
+    lines: impl Layer<Registry> + Send + Sync,
+    filter: EnvFilter,
+    spans: Option<&SpanExport>,
+) -> Dispatch {
+    let layers = tracing_subscriber::registry().with(lines.with_filter(asked_each_time(filter)));
+    // An absent layer must not be added as `None`. It would count as a layer without a filter, and every span
+    // would be created although nothing uses it.
+    match spans {
+        Some(spans) => layers.with(spans.layer()).into(),
+        None => layers.into(),
+    }
 }
 
 /// Makes the subscriber consult the filter again for each enabled log line. A layer's filter caches its last
@@ -70,6 +85,16 @@ mod tests {
         );
         let written = std::fs::read_to_string(file.path()).expect("readable");
         assert_eq!(written.matches("the next line").count(), 2, "{written}");
+    }
+
+    #[test]
+    fn filtered_spans_are_not_created() {
+        let dispatch = subscriber(fmt::layer().with_writer(io::sink), filter("debug").expect("valid"), None);
+        let unfiltered = tracing_subscriber::registry();
+        let span =
+            tracing::subscriber::with_default(unfiltered, || tracing::info_span!(target: "openraft", "a"));
+        let metadata = span.metadata().expect("the span is enabled");
+        assert!(dispatch.register_callsite(metadata).is_never());
     }
 
     #[test]
