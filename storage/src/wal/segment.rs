@@ -139,7 +139,9 @@ fn is_torn_write(octets: &[u8], at: usize) -> bool {
 }
 
 fn is_zeros(octets: &[u8]) -> bool {
-    octets.iter().all(|octet| *octet == 0)
+    // A file can end with megabytes of zeros, so whole sectors are compared at once.
+    const ZEROS: [u8; SECTOR_OCTETS] = [0; SECTOR_OCTETS];
+    octets.chunks(SECTOR_OCTETS).all(|sector| *sector == ZEROS[..sector.len()])
 }
 
 fn record_at(octets: &[u8], at: usize) -> Option<Header> {
