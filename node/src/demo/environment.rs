@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -12,6 +13,10 @@ use super::client::Endpoint;
 
 /// The demo's domain. `.test` is reserved for such uses (RFC 6761 §6.2).
 pub(super) const DOMAIN: &str = "demo.test";
+
+/// The ports that the demo chooses from. They are below the ephemeral ports, so that no outgoing connection
+/// takes one while its server is not running.
+const PORT_RANGE: Range<u16> = 10_000..32_000;
 
 /// One of the two users.
 #[derive(Debug, Clone)]
@@ -182,8 +187,11 @@ impl Ports {
     /// Finds free ports. A listener on each port is added to `held`, so that no port is returned twice. Drop
     /// `held` before the servers start.
     pub(super) fn free(held: &mut Vec<TcpListener>) -> anyhow::Result<Self> {
+        let first = rand::rng().random_range(PORT_RANGE);
+        let mut candidates = (first..PORT_RANGE.end).chain(PORT_RANGE.start..first);
         let mut free = || -> anyhow::Result<u16> {
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port on loopback")?;
+            let listener = candidates.find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
+            let listener = listener.context("no free port on loopback")?;
             let port = listener.local_addr()?.port();
             held.push(listener);
             Ok(port)
@@ -209,4 +217,17 @@ fn write_secret(path: &Path, text: &str) -> std::io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt as _;
     let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     file.write_all(text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ports_are_below_ephemeral_range() {
+        let mut held = Vec::new();
+        Ports::free(&mut held).expect("free ports");
+        let ports: Vec<u16> = held.iter().map(|one| one.local_addr().expect("bound").port()).collect();
+        assert!(ports.len() >= 8 && ports.iter().all(|port| *port < 32_768), "{ports:?}");
+    }
 }
