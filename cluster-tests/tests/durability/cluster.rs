@@ -30,7 +30,7 @@ const CROWD: Crowd = Crowd { mx_senders: 18, submitters: 6, appenders: 9, idlers
 /// The default of `STERNA_ZERO_LOSS_PACE_MS`.
 const PACE_MS: u64 = 1000;
 /// Number of lines that all clients together send and receive between two faults.
-const STEPS: RangeInclusive<u64> = 200..=1500;
+const STEPS: RangeInclusive<u64> = 100..=700;
 /// The default of `STERNA_ZERO_LOSS_SEED`.
 const SEED: u64 = 5321;
 

@@ -94,6 +94,7 @@ impl<'w> Editor<'w> {
             if self.random.random_bool(0.1) {
                 imap.status(self.places[0])?;
             }
+            self.world.breathe();
         }
         imap.command("LOGOUT").map(drop)
     }

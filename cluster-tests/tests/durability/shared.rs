@@ -69,7 +69,7 @@ pub(super) enum RetryMode {
 pub(super) struct SharedState {
     pub(super) ledger: Ledger,
     pub(super) seed: u64,
-    /// How long each client waits before it stores its next message.
+    /// How long each client waits before its next message or edit.
     pub(super) pace: Duration,
     nodes: Vec<Node>,
     state: Mutex<State>,
@@ -141,7 +141,7 @@ impl SharedState {
         }
     }
 
-    /// Pauses between two messages of a client.
+    /// Pauses between two messages or edits of a client.
     pub(super) fn breathe(&self) {
         if !self.pace.is_zero() && !self.is_ending() {
             #[expect(clippy::disallowed_methods, reason = "the sleep limits the load of a long run")]
