@@ -1,13 +1,13 @@
 //! SMTP server and client, message parsing, DNS, delivery and the mail queue. The IMAP, POP3 and HTTP servers
 //! are not here, but in the `node` package.
 
-pub mod backup;
+#![cfg_attr(fuzzing, allow(dead_code, unused_imports))]
+
 pub mod checks;
 pub mod deliver;
 pub mod dns;
 pub mod documents;
 pub mod filters;
-pub mod inbound;
 pub mod limits;
 pub mod log_rate_limit;
 pub mod login;
@@ -16,10 +16,18 @@ pub mod metrics;
 pub mod mta_sts;
 pub mod net;
 pub mod outbound;
-pub mod queue;
 pub mod reports;
-pub mod scripts;
 pub mod search;
 pub mod sieve;
 pub mod smtp;
 pub mod trace;
+
+// No fuzz target reaches these modules, and compiling them with coverage is slow.
+#[cfg(not(fuzzing))]
+pub mod backup;
+#[cfg(not(fuzzing))]
+pub mod inbound;
+#[cfg(not(fuzzing))]
+pub mod queue;
+#[cfg(not(fuzzing))]
+pub mod scripts;
