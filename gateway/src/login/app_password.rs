@@ -34,9 +34,9 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     is_one.then(hash)
 }
 
-/// Returns the id under which a new app password is stored. The id of a restricted password differs from its
-/// [`hash`]. Otherwise a release without support for restrictions would find the password and accept it
-/// everywhere.
+/// Returns the id under which a new app password is stored. The id is normally the password's [`hash`]. A
+/// password with restrictions gets a different id, so that an older release cannot find it. Such a release
+/// would ignore the restrictions and accept the password everywhere.
 pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8; 16]> {
     hash(password).map(|hash| if restrictions.is_empty() { hash } else { restricted_id(hash) })
 }
@@ -69,8 +69,8 @@ pub(super) async fn find(
     if let Some(found) = directory.app_password(account.id, id).await? {
         return Ok(Some(found));
     }
-    // A release without support for restrictions drops them when it renames the account. A password that
-    // has lost its restrictions in this way is not accepted.
+    // When an older release renames the account, it drops the restrictions, because it does not support
+    // them. A password that has lost its restrictions in this way is not accepted.
     let found = directory.app_password(account.id, restricted_id(id)).await?;
     Ok(found.filter(|found| !found.restrictions.is_empty()))
 }

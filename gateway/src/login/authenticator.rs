@@ -51,7 +51,8 @@ pub struct LoginConfig {
     pub identity_providers: Vec<IdentityProviderConfig>,
     /// Whether SCRAM keys are stored. If so, SCRAM is offered once keys exist for all passwords.
     pub scram: bool,
-    /// Whether a hint of each password is stored, to rank logins during an attack.
+    /// Whether a hint (a few bits of a hash) is stored for each password. During an attack, passwords that
+    /// match their hint are checked first.
     pub stored_hints: bool,
 }
 
@@ -121,7 +122,7 @@ struct Shared {
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
-    /// A refusal is delayed until the attempt's duration reaches a multiple of this interval.
+    /// A refused login gets its reply only when the time since its start is a multiple of this interval.
     refusal_interval: Duration,
 }
 
@@ -397,8 +398,9 @@ impl Shared {
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
-            // Unknown logins count under their normalized name. Otherwise a second spelling would get its own
-            // count, unlike for an existing account. That would reveal that the account does not exist.
+            // All spellings of an existing account's name share one count. Unknown names are normalized so
+            // that their spellings share one count too. Separate counts would reveal that the account does
+            // not exist.
             None => Ok(format!("?{}", self.directory.canonical_login(login).await.map_err(unavailable)?)),
         }
     }

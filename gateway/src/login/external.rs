@@ -34,8 +34,8 @@ impl ExternalDirectories {
         ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
     }
 
-    /// Returns whether the password is correct. Returns `None` if the password was rejected without any hash
-    /// being verified on this node, as after a failed LDAP bind.
+    /// Returns `Some(true)` if the password is correct. A wrong password gives `Some(false)` if this node has
+    /// compared it with a hash, and `None` if it has not, as after a failed LDAP bind.
     pub(super) async fn check(
         &self,
         address: &Address,

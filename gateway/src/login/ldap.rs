@@ -148,8 +148,8 @@ impl LdapDirectory {
     }
 }
 
-/// Returns the values of the entry's only attribute. Servers omit an attribute if the search login has no
-/// permission to read it. A missing attribute therefore does not mean that the password is wrong.
+/// Returns the password hashes in the entry's only attribute. A missing attribute is an error and does not
+/// count as a wrong password, because servers omit an attribute that the search login may not read.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
     match hashes.is_empty() {

@@ -50,7 +50,7 @@ pub enum PasswordError {
 
 /// Normalizes a password, so that it has the same octets when it is typed on another keyboard. Applies the
 /// OpaqueString profile (RFC 8265 §4.2): maps all spaces to ASCII space, applies NFC, and rejects control
-/// characters. OpaqueString is the successor of SASLprep, which RFC 4616 requires.
+/// characters. RFC 4616 requires SASLprep, but OpaqueString has since replaced that profile.
 pub fn normalize(password: &str) -> Result<Secret<String>, PasswordError> {
     if password.is_empty() || password.len() > limits::PASSWORD_OCTETS {
         return Err(PasswordError::Unusable);

@@ -18,7 +18,8 @@ pub struct Rank {
 /// What the node knows about a password before it computes the hash.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Likelihood {
-    /// The password matches the hint in this node's memory. One wrong password in 65,536 matches by chance.
+    /// The password matches the hint in this node's memory. That hint is 16 bits of a hash of the last
+    /// correct password, so one wrong password in 65,536 matches by chance.
     #[default]
     Likely,
     /// The password matches the account's stored hint. One wrong password in 16 matches by chance.

@@ -102,7 +102,7 @@ impl RecentLogins {
         hints.insert(account, hint);
     }
 
-    /// Returns what all nodes have stored about the account's logins. Returns an empty history if the stored one
+    /// Returns the account's login history, as stored by all nodes. Returns an empty history if the store
     /// cannot be read quickly.
     pub(super) async fn stored(&self, account: AccountId) -> LoginHistory {
         let Some(store) = self.0.lock().store.clone() else { return LoginHistory::default() };

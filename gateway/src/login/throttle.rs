@@ -18,13 +18,14 @@ pub(super) type Key = [u8; 16];
 pub(super) struct AttemptKeys {
     /// Hash of login and source.
     pub(super) login_source: Key,
-    /// Hashes of the source and of the larger networks that may belong to the same customer. Each hash is
+    /// Hashes of the source and of the larger networks that an ISP may give to one customer. Each hash is
     /// paired with a factor; the limit for that network is the limit per source times the factor. The list is
     /// empty if the source is exempt from the limit per source.
     pub(super) sources: [Option<(Key, usize)>; 3],
     /// Keyed hash of login and password. It ensures that the same wrong password is counted only once.
     pub(super) fingerprint: u64,
-    /// Hash of the login, and 16 bits of a keyed hash of the password; `None` if the client has sent no password.
+    /// Hash of the login, and the password's hint, which is 16 bits of a keyed hash of the password. `None`
+    /// if the client has sent no password.
     pub(super) hint: Option<(Key, u16)>,
 }
 
@@ -144,8 +145,8 @@ impl Throttle {
             self.unsuccessful.live(&source, now).map_or(0, |count| count.saturating_sub(own) / share)
         };
         let failures = attempt.sources.into_iter().flatten().map(others).max().unwrap_or(0);
-        // Evicted attempts never lock a source. So hints are ignored once a source has too many unsuccessful
-        // attempts; otherwise the source could test any number of guesses against the hints.
+        // Ignore hints once a source has too many unsuccessful attempts. Evicted attempts never lock a
+        // source, so without this rule it could test any number of guesses against the hints.
         let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
         Rank { likelihood: if is_likely { Likelihood::Likely } else { Likelihood::Unlikely }, failures }
     }

@@ -60,8 +60,9 @@ fn read(value: &[u8], joins: bool) -> Vec<HeaderAddress<'static>> {
     parser.list
 }
 
-/// Like [`parse`], but also returns the addresses that other programs find inside encoded words. The checks
-/// of From and Sender use this, so that no mail program can show an address that was not checked.
+/// Like [`parse`], but also returns addresses that are written inside encoded words, because some mail
+/// programs show such addresses. From and Sender are checked with this function, so that no mail program can
+/// show an address that was not checked.
 pub fn parse_all_readings(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     let mut list = parse(value);
     if memchr::memmem::find(value, b"=?").is_some() {

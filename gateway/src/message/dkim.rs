@@ -62,8 +62,8 @@ pub fn dns_record(domain: &DomainName, key: &DkimKey) -> (String, String) {
     (name, format!("v=DKIM1; k={kind}; p={}", STANDARD.encode(&key.public_key)))
 }
 
-/// Oversigned fields: every signature lists each name once more than the field occurs. No further field with
-/// such a name can then be added later (RFC 6376 §5.4 and §8.15).
+/// Header fields that are oversigned: a signature lists the name one more time than the field occurs. Adding
+/// another field with that name then breaks the signature (RFC 6376 §5.4 and §8.15).
 const SIGNED: [&str; 13] = [
     "From",
     "Reply-To",
@@ -80,8 +80,8 @@ const SIGNED: [&str; 13] = [
     "Content-Disposition",
 ];
 
-/// Fields that mailing lists add to forwarded messages. For that reason they are signed only if the message
-/// already has one of them.
+/// Fields that mailing lists add to forwarded messages. They are signed only if the message already has one
+/// of them, so that a list can add them without breaking the signature.
 const LIST_FIELDS: [&str; 7] = [
     "Sender",
     "List-Id",

@@ -3,8 +3,8 @@
 use sterna_storage::types::AccountId;
 
 /// Returns the MAILBOXID. It is built from UIDVALIDITY, which is unique among the mailboxes of an account and
-/// does not change when a mailbox is renamed. When INBOX is renamed, only its messages move, and INBOX keeps
-/// its UIDVALIDITY.
+/// does not change when a mailbox is renamed. INBOX is a special case: RENAME only moves its messages to the
+/// new mailbox, so the UIDVALIDITY stays with INBOX.
 pub fn mailbox_id(account: AccountId, uid_validity: u32) -> String {
     format!("F{}-{uid_validity}", account.0)
 }

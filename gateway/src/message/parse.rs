@@ -149,8 +149,8 @@ impl<'a> Parser<'a> {
     }
 
     /// Returns the delimiter in the line that begins at `start`. Text after the boundary is permitted
-    /// (RFC 2046 §5.1.1), so several boundaries may match. The innermost exact match is preferred. If no
-    /// match is exact, the longest boundary is used.
+    /// (RFC 2046 §5.1.1), so the line may match the boundaries of several nested multiparts. The innermost
+    /// exact match is preferred. If no match is exact, the longest boundary is used.
     fn delimiter_at(&self, start: usize) -> Option<Delimiter> {
         let rest = self.message[start..].strip_prefix(b"--")?;
         let end = memchr::memchr(b'\n', rest).map_or(rest.len(), |end| end + 1);

@@ -62,7 +62,8 @@ pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
     ids.join(" ")
 }
 
-/// Stored field that contains the preview, a NUL, and the references. Releases without PREVIEW never read it.
+/// A field of the stored summary. It contains the message's preview, a NUL, and the message's references.
+/// Older releases that do not support PREVIEW never read this field.
 pub(super) struct PreviewField<'a> {
     pub(super) preview: Cow<'a, str>,
     /// The references; `None` if an older release stored the summary.

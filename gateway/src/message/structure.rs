@@ -16,8 +16,8 @@ pub struct Structure<'a> {
     pub(super) parts: Vec<Part<'a>>,
 }
 
-/// One part. `media_type` and `media_subtype` always agree with `kind`: a part that cannot be parsed becomes
-/// a leaf of another type.
+/// One MIME part. `media_type` and `media_subtype` always agree with `kind`. If a part cannot be parsed as
+/// its declared type, it gets the type `text/plain` or `application/octet-stream` instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part<'a> {
     /// What the part contains.

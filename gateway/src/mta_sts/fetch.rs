@@ -37,8 +37,8 @@ pub(super) async fn fetch(
     tokio::time::timeout(limits::STS_FETCH_TIMEOUT, fetching).await?
 }
 
-/// Returns the first usable addresses of a host. Addresses that are not allowed for mail delivery are
-/// excluded here too, so that other domains cannot direct requests into this network.
+/// Returns the first usable IP addresses of a host. It applies the same address filter as mail delivery, so
+/// that another domain cannot make this server send requests into its own network.
 async fn addresses(resolver: &Resolver, host: &str) -> Vec<IpAddr> {
     let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
     let all = v4.unwrap_or_default().into_iter().chain(v6.unwrap_or_default());

@@ -22,8 +22,8 @@ impl WatchedPair {
     }
 
     /// Loads the files. Returns `None` if they are unchanged since the last call. Compares their content and
-    /// not their metadata, because Kubernetes replaces the folder behind a symbolic link. If the files are
-    /// not valid, the current certificate stays in use.
+    /// not their metadata, because Kubernetes updates files by replacing the folder that a symbolic link
+    /// points to. If the files are not valid, the current certificate stays in use.
     pub(super) fn refresh(&mut self, provider: &CryptoProvider) -> Option<Result<(), TlsError>> {
         let contents = self.files.read();
         let found = match &contents {

@@ -52,8 +52,8 @@ struct Held {
     /// Idle connections of the busiest networks, as found by the last search through all connections. The
     /// last element is evicted next.
     evictable: Vec<u64>,
-    /// Number of clients that may still be refused before the next search for idle connections. A new client
-    /// is refused if `evictable` has no connection that it could evict.
+    /// Limits how often all connections are searched. If `evictable` has no connection that a new client may
+    /// evict, the client is refused and this number is decremented. At 0, a new search runs instead.
     uses: usize,
 }
 
@@ -280,10 +280,11 @@ impl ConnectionPermit {
         &self.eviction
     }
 
-    /// Counts the connection towards the limit of its account instead of the limit of its source. Once the
-    /// account has [`ACCOUNT_CONNECTIONS`], its further connections keep counting towards their source.
-    /// Returns false if such a connection uses the part of the source's limit that is reserved for other
-    /// accounts; the login must then be refused.
+    /// Counts the connection towards the limit of its account instead of the limit of its source.
+    ///
+    /// If the account already has [`ACCOUNT_CONNECTIONS`] connections, this connection keeps counting towards
+    /// its source. Part of each source's limit is reserved for other accounts. Returns false if the
+    /// connection would use that reserve; the login must then be refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
         let inner = &*self.permits.inner;
         let mut held = inner.held.lock();

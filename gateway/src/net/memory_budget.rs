@@ -32,8 +32,8 @@ pub struct MemoryBudget {
     /// Semaphore for the units that a reservation holds beyond its first [`SMALL_UNITS`].
     large: Arc<Semaphore>,
     large_units: usize,
-    /// Each client's share of the large units, keyed by the client's largest network. Only clients that use
-    /// large units have an entry.
+    /// One semaphore per client, which limits the client's share of `large`. The key is the client's IPv4
+    /// address or IPv6 /48. Only clients that use `large` have an entry.
     clients: Arc<Mutex<HashMap<Network, Arc<Semaphore>>>>,
     /// Networks in which many clients share an address. The share per client does not apply there.
     shared_sources: Arc<[Network]>,

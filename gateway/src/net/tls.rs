@@ -49,9 +49,10 @@ pub fn load_certificate(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, T
 }
 
 impl ServerTls {
-    /// Loads the default certificate, for clients that request no name or an unknown one. A certificate in
-    /// `domains` is selected by the host names that it contains. [`ServerTls::refresh`] loads `domains`
-    /// later, so that an invalid certificate does not prevent the use of the others.
+    /// Loads the default certificate, for clients that request no host name or an unknown one.
+    ///
+    /// `domains` lists further certificates, which are selected by the host names that they contain. They are
+    /// loaded later by [`ServerTls::refresh`], so that one invalid certificate does not block the others.
     pub fn from_files(default: CertificateFiles, domains: Vec<CertificateFiles>) -> Result<Self, TlsError> {
         let mut default = WatchedPair::new(default);
         default.refresh(&crypto_provider()).unwrap_or(Ok(()))?;

@@ -32,8 +32,8 @@ impl Shared {
         if has_source(&history, claim.source) {
             return CheckPriority::High;
         }
-        // A missing hint counts as 0. A wrong password is then equally likely to match for every login name,
-        // so response times do not reveal which accounts exist.
+        // A login name without a stored hint is treated as if its hint were 0. A wrong password therefore has
+        // the same chance of matching for every name, and response times do not reveal which accounts exist.
         let matches = self.stores_hints && claim.stored_hint == history.password_hint.unwrap_or(0);
         if matches && rank.failures < limits::STORED_HINT_FAILURES {
             rank.likelihood = rank.likelihood.min(Likelihood::Possible);

@@ -46,9 +46,10 @@ impl Authenticator {
     }
 
     /// Returns the provider that the token names as its issuer. If the token names no issuer, returns the
-    /// provider that serves the login's domain and supports introspection. Exactly one provider must meet
-    /// both conditions. A token is never sent to several providers, because a provider could then misuse
-    /// tokens that another provider has issued.
+    /// provider that serves the login's domain and supports introspection.
+    ///
+    /// Fails if several providers qualify. Asking all of them would let one provider misuse a token that
+    /// another provider has issued.
     async fn provider_of(
         &self,
         login: &str,

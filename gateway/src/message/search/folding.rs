@@ -113,8 +113,9 @@ impl Folding {
     }
 }
 
-/// Returns true only for characters that never combine with the preceding one. The function may miss
-/// some such characters, as long as it returns true for a few characters in every ordinary text.
+/// Returns whether the character is known to start a new combining sequence, which means that it never
+/// combines with the preceding character. The list need not be complete. It is enough that every ordinary
+/// text contains a few of the listed characters.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,

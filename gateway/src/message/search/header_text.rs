@@ -6,15 +6,15 @@ use super::folding::fold_into;
 use crate::message::structure::{Part, Structure};
 use crate::message::{encoded_word, header, parameter};
 
-/// An unbroken run of at least this many base64 characters is not searchable. Otherwise signatures and seals
-/// would double the text of typical messages, and would match short search strings by chance.
+/// An unbroken run of at least this many base64 characters is not searchable. Otherwise DKIM signatures and
+/// ARC seals would double the text of typical messages, and would match short search strings by chance.
 const CODED_OCTETS: usize = 50;
 /// Fields in which long runs of base64 characters remain searchable.
 const IDENTIFIERS: [&str; 3] = ["message-id", "references", "in-reply-to"];
 
 /// Appends the fields of a header section to `out`, one per line. Each field is joined into one line, its
-/// encoded words are decoded, and its text is folded for comparison. A needle never contains a line break, so
-/// it matches within one field.
+/// encoded words are decoded, and its text is folded for comparison. A search string never contains a line
+/// break, so a match cannot span two fields.
 pub fn push_header(section: &[u8], out: &mut String) {
     for field in header::fields(section) {
         let line = header::unfold(field.raw);

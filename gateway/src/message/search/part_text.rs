@@ -69,7 +69,8 @@ pub struct PartText {
 }
 
 enum Charset {
-    /// The charset's name is missing or unknown. All octets before `sample` were ASCII.
+    /// The charset's name is missing or unknown, so the charset is guessed from `sample`. All octets before
+    /// `sample` were ASCII.
     Guessed {
         name: Vec<u8>,
         sample: Vec<u8>,
@@ -160,8 +161,8 @@ impl Charset {
             octets = &joined;
             let guessed = match joined.get(..SAMPLE_OCTETS) {
                 Some(sample) => charset::encoding(name, sample),
-                // The text ends here, so its last character must be complete. The added space makes an
-                // incomplete character invalid.
+                // The text ends here, so its last character must be complete. Append a space, so that an
+                // incomplete character at the end counts as invalid UTF-8.
                 None => charset::encoding(name, &[&joined, &b" "[..]].concat()),
             };
             *self = Self::Known(guessed.new_decoder_without_bom_handling());
