@@ -163,7 +163,7 @@ for kind, created, name, condition in [("Mailbox", boxes, "name", "parentId"), (
         ("i;ascii-casemap", ["10", "9", "z", "Äb"]),
         ("i;ascii-numeric", ["9", "10", "Äb", "z"]),
     ]:
-        # The second criterion orders the texts without a number, which are equal in i;ascii-numeric.
+        # i;ascii-numeric treats all non-numeric texts as equal, so a second sort criterion breaks the tie.
         sort = [{"property": name, "collation": collation}, {"property": name}]
         found = [text_of[one] for one in call(f"{kind}/query", filter={condition: parent}, sort=sort)["ids"]]
         assert found == expected, (kind, collation, found)

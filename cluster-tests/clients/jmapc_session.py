@@ -22,7 +22,7 @@ def mailbox(role):
 inbox, archive, drafts, sent = (mailbox(role) for role in ("inbox", "archive", "drafts", "sent"))
 assert (inbox.total_emails, inbox.unread_emails) == (2, 2), inbox
 
-# Search, then read the results of the same request.
+# Search, and fetch the matching messages in the same request.
 found = client.request(
     [
         EmailQuery(

@@ -26,8 +26,8 @@ pub fn other_release() -> PathBuf {
 /// Returns the path of the binary. Without `STERNA_BIN` it is built first (once per process), in the same
 /// profile and target folder as the tests.
 ///
-/// The binary is built with the command that builds all tests. Under `cargo test` that command has nothing
-/// left to do, whereas `cargo build` would compile every dependency again with other features.
+/// The binary is built with `cargo test --workspace --no-run`, which reuses what `cargo test` has already
+/// built. `cargo build` would compile every dependency again with other features.
 pub fn sterna() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match env::var_os("STERNA_BIN") {

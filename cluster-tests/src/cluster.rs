@@ -22,7 +22,7 @@ pub struct TestCluster {
 }
 
 impl TestCluster {
-    /// Starts a cluster with a shared folder of bodies, [`DOMAIN`] and these accounts.
+    /// Starts a cluster with the domain [`DOMAIN`] and these accounts. The nodes share one folder for bodies.
     pub fn start(accounts: &[&str]) -> Self {
         let bodies = tempfile::tempdir().expect("a temporary folder");
         let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
@@ -100,7 +100,7 @@ impl TestCluster {
         self.numbers[place] = self.numbers.iter().max().expect("three nodes") + 1;
     }
 
-    /// Makes the running node at index `place` a voter.
+    /// Promotes the running node at index `place` to a voter. The node at index `by` runs the command.
     pub fn admit(&self, place: usize, by: usize) {
         add(&self.nodes[by], self.numbers[place]);
     }

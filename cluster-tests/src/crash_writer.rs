@@ -1,4 +1,5 @@
-//! Runs the crash writer on a faulty disk, and records what data the writer's next run must find.
+//! Runs the crash writer (the program in `bin/power-loss-victim`) on a faulty disk, and records what data the
+//! writer's next run must find.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};

@@ -29,8 +29,8 @@ impl Exim {
     pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path();
-        // The processes that receive and forward mail run as another user, and that user is not allowed to
-        // enter the home folder.
+        // Copy the program out of the home folder. The processes that receive and forward mail run as another
+        // user, which is not allowed to enter that folder.
         let program = path.join("exim");
         fs::copy(unpacked(), &program).expect("a writable folder");
         for own in [path, &program] {

@@ -69,8 +69,8 @@ impl Garage {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    /// Returns the settings of this bucket for `standby.bodies`, as an inline table. Also writes the bucket's
-    /// credentials to the service's folder.
+    /// Returns a value for the setting `standby.bodies`: an inline TOML table that describes `bucket`. Also
+    /// writes the credentials file that the table names.
     pub fn bodies(&self, bucket: &str) -> String {
         let (file, endpoint) = (self.folder.path().join("credentials"), self.endpoint());
         let keys = format!("AWS_ACCESS_KEY_ID={ACCESS_KEY}\nAWS_SECRET_ACCESS_KEY={SECRET_KEY}\n");

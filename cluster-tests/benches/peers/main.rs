@@ -1,5 +1,5 @@
 //! Compares Sterna with Postfix and Dovecot: starts each server in turn, applies the same load from the same
-//! client, checks that all mail arrived, and prints each figure with its ratio. `docs/performance.md`
+//! client, checks that all mail arrived, and prints the figures and how they compare. `docs/performance.md`
 //! explains the figures.
 
 mod client;

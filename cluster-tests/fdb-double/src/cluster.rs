@@ -139,7 +139,8 @@ impl Database {
         Ok(Arc::new(Self { cluster, options, transactions, file, control }))
     }
 
-    /// Reads or changes the current settings of the cluster file.
+    /// Reloads the settings if the cluster file has changed, then calls `read` with them. `read` may change
+    /// the settings in memory.
     pub(crate) fn control<T>(&self, read: impl FnOnce(&mut Control) -> T) -> T {
         let mut control = self.control.lock();
         // If the file is missing or being written, keep the settings that were read last.

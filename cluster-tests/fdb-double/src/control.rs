@@ -17,7 +17,8 @@
 //! | `away` | no request gets a response |
 //! | `blind` | commits are not checked for conflicts: a bug that the test suite must find |
 //!
-//! The words for `commits` are the five outcomes above, `ok`, `too-large`, `hangs-applied` and `hangs-lost`.
+//! Each word in `commits` is one of `ok`, `conflict`, `old`, `unknown-applied`, `unknown-lost`, `busy`,
+//! `too-large`, `hangs-applied` and `hangs-lost`.
 
 use std::collections::VecDeque;
 use std::time::Duration;

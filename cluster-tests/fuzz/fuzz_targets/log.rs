@@ -314,8 +314,8 @@ fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
             octets.iter_mut().skip(at).take(usize::from(*count)).for_each(|octet| *octet = 0);
         }
         Damage::Cut { at, .. } => octets.truncate(usize::from(*at)),
-        // Empty the file instead of deleting it. A deleted file is a different case: `purge` deletes files in
-        // normal operation, and the log detects a missing file from the neighbouring files.
+        // Empty the file instead of deleting it, because deletion is not always damage: `purge` deletes files
+        // in normal operation. The log detects a missing file from the neighbouring files.
         Damage::Remove { .. } => octets.clear(),
     }
     let same = before.iter().zip(octets.iter()).take_while(|(one, other)| one == other).count();

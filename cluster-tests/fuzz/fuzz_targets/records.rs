@@ -14,7 +14,8 @@ use sterna_storage::Result;
 use sterna_storage::fuzzing::{self, Check};
 use sterna_storage::kv::record::Record;
 
-/// Decoders above the storage layer. The decoders of the storage layer are numbered after them.
+/// Checks for the decoders outside the storage layer. The first octet of the input is an index into these
+/// checks followed by the storage layer's checks.
 const ABOVE: [Check; 2] = [envelope, summary];
 
 fuzz_target!(|input: &[u8]| {
@@ -23,7 +24,7 @@ fuzz_target!(|input: &[u8]| {
     let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
     // The largest decoded values take a few hundred octets of memory per stored octet. The constant term
-    // allows for a frame, because decoding a frame allocates the length that the frame states.
+    // covers one frame of an encrypted body: its decoder allocates the stated length, even for a short input.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
 });

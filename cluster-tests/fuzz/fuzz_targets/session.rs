@@ -1,7 +1,8 @@
 //! Whole IMAP sessions on a mail store in memory, each with its own account. Every command gets a response, a
 //! client can parse everything that is sent, and the client's view of the mailbox stays consistent.
 //!
-//! Input: one octet of settings (the first commands), then what the client sends.
+//! Input: one octet that selects the session's first commands (such as LOGIN, ENABLE and SELECT), then what
+//! the client sends.
 
 #![no_main]
 

@@ -175,8 +175,8 @@ impl Dialogue {
         }
     }
 
-    /// Answers a request for memory. Only the first request of a message may be refused, because the timing
-    /// of later requests depends on how the input is split.
+    /// Grants or refuses the memory that the session requests for a message. Only the first request for each
+    /// message may be refused, because the timing of later requests depends on how the input is split.
     fn memory(&mut self, octets: usize) {
         let limit = message_octets(self.policy);
         assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "requested too much: {octets} octets");

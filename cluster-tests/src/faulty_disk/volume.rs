@@ -174,7 +174,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Extends a file to the size that is reserved for it.
+    /// Extends a file with zeros to `end` octets, as fallocate does. A longer file is left unchanged.
     pub(super) fn allocate(&mut self, number: Inode, end: usize) -> Result<(), Errno> {
         if self.file(number)?.octets().len() >= end {
             return Ok(());
@@ -205,7 +205,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Loses the data that a failed sync should have written.
+    /// Simulates a failed sync: the data that the sync should have written is lost.
     pub(super) fn fail_to_sync(&mut self, number: Inode) {
         if let Ok(file) = self.file_mut(number) {
             file.fail_to_sync();

@@ -15,8 +15,8 @@ pub(crate) struct WorkerResults<T> {
     pub(crate) told: Vec<T>,
 }
 
-/// Calls `work` for each of `members` in a thread of its own, all at the same time. Waits for all threads,
-/// then returns an error if any call has failed.
+/// Starts one thread for each item of `members`, and calls `work` in all threads at the same time. Waits for
+/// all threads, then returns an error if any call has failed.
 pub(crate) fn run_workers<M: Send, T: Send>(
     members: Vec<M>,
     work: impl Fn(usize, M) -> Result<T> + Sync,

@@ -26,11 +26,11 @@ const OWNER_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of login attempts of an owner's program.
 const TRIES: usize = 100;
-/// Time that the server needs to check the queued first attempts of all networks. It is counted from the last
-/// network's first attempt.
+/// Time that the server needs to clear its queue of password checks, after every attacking network has made
+/// its first attempt.
 const QUEUE_TIME: Duration = Duration::from_secs(10);
 
-/// What the server knows about an owner. Each owner logs in once during the attack. The server must compute a
+/// Login history of an account's owner. Each owner logs in once during the attack. The server must compute a
 /// full password hash for that login, because the password is not in its cache.
 #[derive(Clone, Copy, PartialEq)]
 enum Owner {

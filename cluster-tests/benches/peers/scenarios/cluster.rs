@@ -26,7 +26,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         stage.server.restart()?;
         stage.settle();
         read(stage, &users[..READ], Some("cluster-read-first"))?;
-        // A single server caches the bodies of a long FETCH only when they are read a second time.
+        // Read once more without measuring, to fill the cache. A server outside a cluster caches the bodies
+        // of a long FETCH only when they are read a second time.
         read(stage, &users[..READ], None)?;
         read(stage, &users[..READ], Some("cluster-read-again"))
     })

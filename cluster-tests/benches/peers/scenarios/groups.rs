@@ -21,8 +21,8 @@ pub(crate) struct Group {
 
 const BOTH: &[&str] = &["maildir", "sdbox", "sterna"];
 
-/// All groups, in the order in which they are measured. The group `rss` measures the memory after all
-/// loads since the server's last restart. The last group to restart the server is `cluster`.
+/// All groups, in the order in which they are measured. The order matters for `rss`, which measures memory.
+/// Its figure reflects only the groups from `cluster` onwards, because `cluster` restarts the server.
 pub(crate) const GROUPS: [Group; 20] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "sterna"], memory::measure),

@@ -16,7 +16,8 @@ struct Waiter {
     parameter: *mut c_void,
 }
 
-// SAFETY: by registering a callback, C agrees that the network thread calls it with its parameter.
+// SAFETY: a C caller that registers a callback allows the network thread to use that callback and its
+// parameter.
 unsafe impl Send for Waiter {}
 
 impl Waiter {

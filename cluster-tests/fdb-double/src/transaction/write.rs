@@ -20,7 +20,7 @@ impl Transaction {
     /// `fdb_transaction_clear`.
     pub(crate) fn clear(self: &Arc<Self>, key: Vec<u8>) {
         self.act(move |state| {
-            // No key of this length can exist.
+            // A key that exceeds the length limit cannot exist, so there is nothing to clear.
             if key.len() > KEY_OCTETS {
                 return Ok(());
             }

@@ -1,9 +1,14 @@
 //! Workload of transactions on bare keys. The expected content follows from the seed and from the number of
 //! transactions of each client, so the whole store is checked against a model.
 //!
-//! Transaction `n` of client `c` writes `n` under `h c`, sets and clears pairs of slots (`a c slot`, `b c
-//! slot`) that must always be equal, increments `count`, and adds a key `o version`. Versions have no gaps,
-//! so a crash must leave a prefix of them.
+//! Transaction `n` of client `c` makes these changes:
+//!
+//! - It stores `n` under the key `h c`.
+//! - It sets and clears some of the client's slots. A slot is a pair of keys, `a c slot` and `b c slot`,
+//!   whose values must always be equal.
+//! - It increments the key `count`.
+//! - It adds the key `o version`, where `version` is the commit's versionstamp. Versions are consecutive, so
+//!   the versions that survive a crash must have no gaps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
