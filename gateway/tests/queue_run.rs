@@ -543,8 +543,8 @@ async fn sender_receives_report_for_missing_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// The accepted recipients must be stored first. Another node may take over the entry while the report is
-/// being created, and must not send the message again.
+/// The worker must record which recipients the remote server has accepted before it creates the delivery
+/// report. Otherwise a node that takes over the queue entry in the meantime would send the message again.
 #[tokio::test]
 async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
@@ -597,7 +597,8 @@ async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
         let mut connection = BufReader::new(connection);
         connection.write_all(b"220 away.test\r\n").await.expect("sends");
         let (mut line, mut is_text) = (String::new(), false);
-        // A client without a confirmed claim disconnects in the middle of the message.
+        // The client is the queue worker. It disconnects in the middle of the message if it cannot confirm
+        // its claim on the queue entry.
         while connection.read_line(&mut line).await.is_ok_and(|octets| octets > 0) {
             let reply = match std::mem::take(&mut line).trim_end() {
                 "." => "250 taken\r\n",
@@ -653,8 +654,8 @@ async fn sender_receives_report_for_unreadable_message() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// The entry must not be put on hold. During an upgrade the nodes run two different releases, so a newer node
-/// may be able to read the entry.
+/// A queue entry in a newer format must not be put on hold. During an upgrade the nodes run two different
+/// releases, so an upgraded node may be able to read the entry.
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
     let house = TestQueue::new(1, &[]).await;

@@ -1,4 +1,5 @@
-//! Collects steps in memory until the writer stores them. Recording never waits and never fails.
+//! Collects the steps of the message trace in memory, until the `writer` module stores them. Recording a step
+//! never waits and never fails.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;

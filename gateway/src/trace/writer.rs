@@ -11,8 +11,8 @@ impl Trace {
     /// Stores steps until `stop` is cancelled. Then stores the remaining steps, within a timeout.
     pub async fn run(self, stop: CancellationToken) {
         let Some(inner) = self.inner else { return };
-        // Without the timeout, the retries of a commit with an unknown result could exceed the time allowed
-        // for shutdown.
+        // A commit with an unknown result is retried. Without this timeout, those retries could take longer
+        // than the time allowed for shutdown.
         let too_late = async {
             stop.cancelled().await;
             tokio::time::sleep(limits::TRACE_SHUTDOWN_TIMEOUT).await;

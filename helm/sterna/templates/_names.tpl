@@ -9,7 +9,7 @@
 {{- default $own .Values.fullnameOverride | trunc 40 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* Selectors and volume claims are immutable, so they use these labels only. */}}
+{{/* The only labels that selectors and volume claims use, because neither can be changed later. */}}
 {{- define "sterna.selector" -}}
 app.kubernetes.io/name: {{ include "sterna.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}

@@ -1,5 +1,5 @@
-# The name contains a hash of the content. During an upgrade, a pod of the previous version that restarts finds its own
-# settings, because Helm keeps the previous ConfigMap.
+# The ConfigMap's name contains a hash of its content, and Helm keeps the previous ConfigMap. If an old pod
+# restarts during an upgrade, it therefore still finds its old settings.
 apiVersion: v1
 kind: ConfigMap
 metadata:

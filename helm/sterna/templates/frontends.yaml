@@ -12,7 +12,8 @@ spec:
   revisionHistoryLimit: 3
   minReadySeconds: 5
   strategy:
-    # Two pods cannot use the same port of a machine.
+    # With HostPort, the old pod stops before the new pod starts, because two pods cannot use the same port
+    # of a machine.
     {{- if eq .Values.mail.type "HostPort" }}
     rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
     {{- else }}

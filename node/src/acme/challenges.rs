@@ -1,5 +1,5 @@
-//! Publishes the answers to the challenges of an order. The answers go either into the store, from which
-//! every node serves them, or into DNS.
+//! Publishes the answers to the ACME challenges of a certificate order. The answers go either into DNS or
+//! into the shared store, from which every node serves them.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Orders certificates that are missing or due for renewal. Only the node that holds the lease places orders.
+//! Orders certificates that are missing or due for renewal. A lease in the shared store ensures that only one
+//! node places orders at a time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,8 +105,9 @@ impl Renewal {
     async fn order(&self, names: &[String]) -> Result<()> {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
-        // Record the order as failed before placing it. If the store accepts no writes, the function returns
-        // here. Otherwise it would keep ordering certificates that it cannot store.
+        // Record the order as failed before placing it. If the store accepts no writes, this write fails and
+        // no order is placed. Without this check, the node would keep ordering certificates that it cannot
+        // store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");

@@ -68,7 +68,8 @@ fn tls_config(answer: &ChallengeAnswer) -> anyhow::Result<Arc<ServerConfig>> {
     let provider = crypto_provider();
     let key = PrivateKeyDer::try_from(key.serialize_der()).map_err(anyhow::Error::msg)?;
     let key = provider.key_provider.load_private_key(key)?;
-    // `with_single_cert` rejects the extension, which is critical.
+    // `with_single_cert` cannot be used: it rejects the certificate, because the ACME extension is marked as
+    // critical.
     let certified = CertifiedKey::new(vec![certificate.der().clone()], key);
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?

@@ -55,8 +55,8 @@ pub(super) fn after_failure(
 ) -> FailedOrder {
     let failures = before.map_or(0, |failed| failed.failures);
     let delay = Backoff::new(ACME_RETRY_MIN, ACME_RETRY_MAX).after(failures).next_delay();
-    // Without a requested pause, `limited_until` is 0 rather than `now`. After a restart the store clock can
-    // be a little behind, and `now` would then delay the retry.
+    // If the authority has requested no pause, `limited_until` is 0 rather than `now`. The store clock can be
+    // a little behind after a restart. A stored `now` would then be in the future, and would delay the retry.
     let limited_until = pause.map_or(Timestamp::from_secs(0), |pause| now.plus(pause.min(ACME_PAUSE_MAX)));
     let retry_at = now.plus(delay).max(limited_until);
     FailedOrder { failures: failures.saturating_add(1), retry_at, limited_until }

@@ -1,5 +1,5 @@
-//! The tasks of a node for ACME: it uses the stored certificates, answers challenges, and renews the
-//! certificates while it holds the lease.
+//! A node's ACME tasks. Every node uses the stored certificates and answers challenges. The node that holds
+//! the lease for certificate orders also renews the certificates.
 
 use std::sync::Arc;
 

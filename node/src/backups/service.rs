@@ -80,8 +80,8 @@ impl BackupService {
         BackupState::load(&self.0.stores.mail_db).await
     }
 
-    /// Makes a backup. Fails with `Overloaded` if another backup is running. With `is_new_target`, an empty
-    /// target is accepted even though earlier backups were made.
+    /// Makes a backup. Fails with `Overloaded` if another backup is running. A target that held backups
+    /// before but is empty now is refused, unless `is_new_target` is set.
     ///
     /// `is_due` is an optional interval. If the last successful backup is younger than that interval, returns
     /// `None` without making a backup. This happens, for example, when another node has just made a backup.

@@ -7,8 +7,8 @@ use std::str::FromStr;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Octets(pub u64);
 
-/// A storage limit. `0` is refused, because other mail servers read it as "no limit", while here it would
-/// reject all mail.
+/// A storage limit. `0` is refused: in other mail servers it means "no limit", but in Sterna a limit of 0
+/// would reject all mail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quota(pub u64);
 

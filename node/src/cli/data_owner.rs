@@ -31,7 +31,7 @@ pub fn assume_owner(place: &GlobalOptions, command: &mut Command) -> anyhow::Res
     if user.is_root() {
         return Ok(());
     }
-    // The copy of the cluster key is often readable only by root.
+    // Read the `--cluster-key` file before switching users, because often only root can read it.
     if let Command::Backup(BackupCommand::Restore(wanted)) = command {
         wanted.loaded_key = wanted.given_key()?;
     }

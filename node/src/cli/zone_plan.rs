@@ -69,7 +69,8 @@ fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
 fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
     match (kind, version(wanted).as_str()) {
         (RecordKind::Service, _) => host(wanted) == host(other),
-        // A record with any further term is not replaced, because that term may allow a third-party server.
+        // An SPF record is not replaced if it has a term that the wanted record lacks, because that term may
+        // authorize a third-party server.
         (RecordKind::Text, "v=spf1") => {
             other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
         }

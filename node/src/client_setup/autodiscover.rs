@@ -57,8 +57,9 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     )
 }
 
-/// Returns the version 2 response, which contains the URL for `protocol`. The caller sends an `Err` with
-/// status `400`. `host` is the name by which the client has reached this server.
+/// Returns the version 2 response, which contains the URL for `protocol`. If `protocol` is not supported,
+/// returns `Err` with an error document, which the caller sends with status `400`. `host` is the name by
+/// which the client has reached this server.
 pub(super) fn endpoint(protocol: &str, host: &DomainName) -> Result<Value, Value> {
     // The comparison ignores case, because Outlook writes "Autodiscoverv1".
     match protocol.eq_ignore_ascii_case("AutodiscoverV1") {

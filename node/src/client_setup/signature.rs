@@ -42,7 +42,8 @@ pub(super) fn sign(key: &CertifiedKey, document: &[u8]) -> Option<Vec<u8>> {
     };
     let hash_id = der(SEQUENCE, &[&identifier(HASHES, &[hash_id])]);
     let (data, version) = (identifier(PKCS, &[7, 1]), der(INTEGER, &[&[1]]));
-    // The TLS key signs these attributes, never text that a client has chosen.
+    // The TLS key signs only these attributes: the content type and the document's digest. It never directly
+    // signs text that a client has chosen.
     let attribute =
         |name: u8, value: &[u8]| der(SEQUENCE, &[&identifier(PKCS, &[9, name]), &der(SET, &[value])]);
     let content_type = attribute(3, &data);

@@ -201,7 +201,8 @@ impl ClusterFolder {
         id.map(Some).with_context(|| format!("reading {}", path.display()))
     }
 
-    /// Saves the id of a new cluster. This is done before the id is written to the bucket's ownership marker.
+    /// Saves the id of a new cluster. Call this before reserving the bucket for that id, so that a node that
+    /// is interrupted while it creates the cluster continues with the same id.
     pub fn save_new_cluster(&self, id: ClusterId) -> io::Result<()> {
         data_folder::create(&self.new_cluster_file(), format!("{id}\n").as_bytes())
     }

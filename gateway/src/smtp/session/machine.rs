@@ -87,7 +87,7 @@ pub struct Session<A> {
     pub(in crate::smtp) client_helo: Option<Helo>,
     pub(in crate::smtp) transaction: Option<Box<Transaction<A>>>,
     pub(in crate::smtp) transfer: Option<Box<MessageReceiver>>,
-    /// Number of replies that the client expects for the message that the policy is checking.
+    /// Number of replies owed to the client for the current message, while the policy checks it.
     pub(in crate::smtp) replies_due: usize,
     pub(in crate::smtp) counts: Counts,
     refused: Option<Box<RefusedMessage<A>>>,
@@ -315,7 +315,8 @@ impl<A> Session<A> {
         }
     }
 
-    /// Defers a recipient over the transaction's limit with 452; the client sends it in another transaction.
+    /// Replies 452 to a recipient because the transaction has reached its recipient limit. The client sends
+    /// that recipient again in another transaction.
     pub(in crate::smtp) fn too_many_recipients(&mut self) -> Option<Step<A>> {
         self.defer_recipient(&replies::TOO_MANY_RECIPIENTS);
         None

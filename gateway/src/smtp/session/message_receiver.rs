@@ -126,8 +126,8 @@ impl MessageReceiver {
         (self.last_block + MESSAGE_BLOCK_TIMEOUT).min(self.rate_deadline)
     }
 
-    /// Returns how many more octets the session will read at most, including octets that it drops because the
-    /// message is too large.
+    /// Returns the maximum number of octets that the session will still read. This includes octets that it
+    /// reads and drops because the message is too large.
     pub(crate) fn readable_octets(&self) -> usize {
         let max = (self.limit_octets as u64).saturating_mul(OVERSIZE_READ_FACTOR);
         usize::try_from(max.saturating_sub(self.received_octets)).unwrap_or(usize::MAX)

@@ -207,8 +207,8 @@ fn octets_of_expanded_recipients_are_limited() {
     let mut session = session(Role::Mx, false, now);
     let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]), Vec::new());
     assert!(feed(&mut session, &mut input, &mut output, now));
-    // The first recipient is accepted whatever its size, because the client cannot split it across
-    // transactions.
+    // The first recipient is accepted however large its expansion is, because the client cannot split a
+    // single recipient across transactions.
     for (before, octets, expected) in [
         ("", 1, "250"),
         ("", RECIPIENTS_OCTETS, "452 4.5.3"),

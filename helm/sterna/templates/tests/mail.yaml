@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   {{- $metadata := include "sterna.metadata" (list . "-test" $annotations) | fromYaml }}
-  {{- /* With all of the selector's labels, this pod would count as a node. */}}
+  {{- /* One label is left out, so that the selector for nodes does not match this test pod. */}}
   {{- set $metadata "labels" (omit $metadata.labels "app.kubernetes.io/name") | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never

@@ -71,9 +71,11 @@ impl ApiCommands {
         rejected.ensure_none()
     }
 
-    /// Creates an alias, and returns whether it is new. In Postfix, an account that forwards its mail is
-    /// written as an alias, and the alias lists its own address if the account keeps a copy. Such an alias is
-    /// imported as the account's forwarding.
+    /// Imports an alias, and returns whether anything has changed.
+    ///
+    /// If the alias has the address of an account, its targets become the account's forwarding addresses,
+    /// because Postfix expresses forwarding as an alias. If the alias also lists its own address as a target,
+    /// the account keeps a copy of forwarded mail.
     async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<bool> {
         let count = alias.targets.len();
         let own = alias.address.lookup_key();

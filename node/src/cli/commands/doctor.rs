@@ -162,7 +162,7 @@ impl ApiCommands {
         self.changed(&text, &self.client.call(Method::POST, ACCEPTED, Some(&acceptance)).await?)
     }
 
-    /// Prints findings as text, without the ids by which they could be accepted. Fails if there are problems.
+    /// Prints findings as text, without the ids that `--accept` takes. Fails if there are problems.
     pub(super) fn say_findings(&self, findings: &[Finding]) -> anyhow::Result<()> {
         self.say_lines(findings, false)
     }

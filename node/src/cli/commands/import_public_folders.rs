@@ -94,10 +94,11 @@ impl ApiCommands {
     }
 }
 
-/// Returns the access control entries to set on a folder, in order. When a folder's list is first changed,
-/// the folder gets a copy of its parent's list. That copy includes the entries that the import has set on the
-/// parent. These entries are removed from the folder, unless the folder should have them too. Other entries
-/// stay, because they were made on this server.
+/// Returns the entries to set in a folder's access control list (ACL), in order.
+///
+/// When a folder's ACL is first changed, the server starts from a copy of the parent's ACL. That copy
+/// includes `inherited`, the entries that the import has set on the parent. The result removes those entries
+/// unless they are also in `wanted`. Entries that do not come from the import stay in the ACL.
 fn changes(
     stored: Option<&Entries>,
     inherited: Option<&Entries>,

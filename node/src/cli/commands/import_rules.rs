@@ -94,8 +94,9 @@ impl ApiCommands {
         let put = async |text: &str| {
             self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
         };
-        // A new script is first stored empty, then activated, then filled. That lets the next run distinguish
-        // an interrupted import from a script that the user has deactivated.
+        // A new script is first stored empty, then activated, then filled. If the next run finds an empty
+        // script, the import was interrupted, and the run completes it. If it finds a filled but inactive
+        // script, the user may have deactivated it, so it stays inactive.
         let empty = with_checksum("");
         match stored.as_deref().filter(|stored| *stored != empty) {
             Some(stored) if stored == text => return Ok(None),

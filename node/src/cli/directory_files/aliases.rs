@@ -31,7 +31,8 @@ type Entry = (u64, String, String);
 pub(in crate::cli) fn read(input: impl Read) -> anyhow::Result<Vec<AliasLine>> {
     let text = read_text(input)?;
     let first = first_line(&mut text.as_bytes())?;
-    // An empty file is valid: a database query without results does not even print a header.
+    // An empty file is valid. It may be the output of a database query that found no aliases, and such output
+    // does not even have a header.
     if text.trim().is_empty() || first.trim_start().starts_with('{') {
         return Ok(json(&text));
     }

@@ -18,7 +18,7 @@ pub(super) fn parse(text: &str) -> Result<Option<u64>, String> {
         };
     }
     let whole = text.split_once('.').filter(|(_, zeros)| zeros.bytes().all(|digit| digit == b'0'));
-    // The dot in `500.000` may be a thousands separator.
+    // `500.000` is rejected as ambiguous: the dot may be a decimal point or a thousands separator.
     if whole.is_some_and(|(whole, zeros)| zeros.len() == 3 && whole.len() <= 3 && whole != "0") {
         return Err(invalid(text));
     }
@@ -31,7 +31,8 @@ fn invalid(text: &str) -> String {
 }
 
 /// Parses a size in Dovecot's format, in which units are powers of 1,024: `5G`, `500M`. A number without a
-/// unit is multiplied by `plain_unit`; in a quota rule, `100` means kilobytes.
+/// unit is multiplied by `plain_unit`. For example, `plain_unit` is 1,024 for a quota rule, where `100` means
+/// 100 KiB.
 pub(super) fn parse_dovecot(text: &str, plain_unit: u64) -> Result<Option<u64>, String> {
     let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
     let number: u64 = digits.parse().map_err(|_| format!("{text:?} is not a size such as 5G"))?;

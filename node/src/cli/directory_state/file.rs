@@ -93,8 +93,8 @@ fn strip(all: &mut Map<String, Value>, table: &str, default: &impl Serialize) ->
     let entries = all.get_mut(table).and_then(Value::as_object_mut);
     for entry in entries.into_iter().flat_map(Map::values_mut).filter_map(Value::as_object_mut) {
         entry.retain(|name, value| default.get(name) != Some(value));
-        // `trash_days` is the only field with a default other than null. A null value, which means "never
-        // delete", is therefore written as 0.
+        // A null `trash_days` means "never delete". It is the only null that can remain here, because in all
+        // other optional fields null is the default. TOML has no null, so the value is written as 0.
         if let Some(never) = entry.get_mut("trash_days").filter(|days| days.is_null()) {
             *never = 0.into();
         }

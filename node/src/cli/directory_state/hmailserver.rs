@@ -75,7 +75,8 @@ impl Merge {
                 self.state.aliases.insert(address, BTreeSet::from([target]));
             }
         }
-        // Distribution lists in hMailServer have no owners.
+        // A group needs an owner, but distribution lists in hMailServer have none. Use an administrator in
+        // the domain, else its first account, else its postmaster.
         let owner =
             domain.accounts.iter().find(|account| account.is_administrator).or(domain.accounts.first());
         let owner = owner.map_or_else(|| format!("postmaster@{name}"), |account| account.address.clone());

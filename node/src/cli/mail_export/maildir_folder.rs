@@ -58,7 +58,8 @@ impl MaildirFolder {
         }
         let retry = folder.retry_path();
         match fs::read_to_string(&retry) {
-            // If the file is damaged, all messages are requested.
+            // The file holds the UID of the first failed message. If it cannot be parsed, the export requests
+            // all messages from the server again.
             Ok(text) => {
                 let failed: u32 = text.trim().parse().unwrap_or(0);
                 folder.last_uid = folder.last_uid.min(failed.saturating_sub(1));

@@ -1,10 +1,12 @@
 //! Finds out which messages of a folder are new to the account.
 //!
-//! Each copy of a message has an id, which is a hash of its mailbox, its text, and the number of earlier
-//! messages with the same text. The id is therefore the same whether the message comes from a file or by
-//! IMAP. It also stays the same if the source renumbers its messages. Real duplicates in a folder get
-//! different ids, so all of them are imported. The source's own id for a message is stored too, so that a
-//! later import can skip the message without reading its text.
+//! Each imported message gets an id. The id is a hash of three values: the target mailbox, the message's
+//! text, and the number of earlier messages in the folder that have the same text. The id is therefore the
+//! same whether the message comes from a file or by IMAP, and even if the source renumbers its messages.
+//! Because of the third value, identical messages in one folder get different ids, so all are imported.
+//!
+//! The source's own id for a message is stored too, so that a later import can skip the message without
+//! reading its text.
 
 use std::collections::HashMap;
 
