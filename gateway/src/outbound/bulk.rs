@@ -1,9 +1,9 @@
 //! Lets personal mail overtake bulk mail. Bulk mail is mail from mailing lists, and mail from a sender that
 //! has many deliveries in progress at once.
 //!
-//! Bulk mail must get a bulk permit before it asks for the delivery permit that all mail needs. Both kinds of
-//! permits have the same limits, so bulk mail can use all connections while there is no other mail. Excess
-//! bulk mail waits for the bulk permit, so it does not queue in front of other mail.
+//! All mail needs a delivery permit. Bulk mail must first get a separate bulk permit. Both kinds of permits
+//! have the same limits, so bulk mail can use all connections while there is no other mail. Excess bulk mail
+//! waits for a bulk permit, so it does not queue in front of other mail.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

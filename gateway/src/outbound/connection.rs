@@ -118,8 +118,8 @@ impl ConnectOptions<'_> {
         ClientConfig { helo_name, lmtp: false, tls, login: self.login.clone() }
     }
 
-    /// Creates a socket that is bound to a source address: the first address in the sender's order that this
-    /// machine has.
+    /// Creates a socket that is bound to a source address. The order of the source addresses depends on the
+    /// sender; the first address that this machine has is used.
     fn socket(&self) -> Result<(TcpSocket, Option<&SourceAddress>), ConnectionError> {
         let socket = if self.address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
         let socket = socket.map_err(ConnectionError::Connect)?;

@@ -31,11 +31,11 @@ enum TlsaAnswer {
     Records(Vec<TLSA>),
 }
 
-/// Names of mail hosts from a signed answer.
+/// Names of mail hosts from a DNS answer that is signed with DNSSEC.
 struct SignedHosts(Vec<String>);
 
 impl SignedHosts {
-    /// Without MX records the domain is its own host (RFC 5321 §5.1).
+    /// Uses `hosts`, or the domain itself if it has no MX records (RFC 5321 §5.1).
     fn of(domain: &DomainName, hosts: Vec<String>) -> Self {
         Self(if hosts.is_empty() { vec![domain.to_string()] } else { hosts })
     }

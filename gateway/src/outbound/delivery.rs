@@ -150,8 +150,8 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Tries a limited number of a host's addresses, which leaves time for other hosts. Addresses with fewer
-    /// incomplete attempts go first, so that every address is tried eventually.
+    /// Tries a limited number of a host's addresses, which leaves time for other hosts. Addresses at which
+    /// recent attempts left recipients undelivered go last, so that every address is tried eventually.
     async fn try_host(&mut self, host: &RouteHost) -> Next {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();

@@ -1,5 +1,5 @@
 //! What recent deliveries found out about other servers: failures, slow replies, failed TLS. This state is
-//! limited in size and kept only in memory. If the state is lost, the node merely tries more hosts.
+//! limited in size and kept only in memory. If it is lost, the node merely retries hosts that it had skipped.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;

@@ -84,8 +84,8 @@ impl Drop for ProviderPermit<'_> {
     }
 }
 
-/// Returns the part of a mail host's name that a provider's hosts have in common: all but the first label.
-/// Returns the whole name if that part looks like a public suffix, such as `co.uk`.
+/// Returns the provider of a mail host: the host's name without its first label. If that would leave only
+/// what looks like a public suffix, such as `co.uk`, returns the whole name.
 fn provider_of(host: &str) -> &str {
     let Some((_, rest)) = host.split_once('.').filter(|_| host.parse::<IpAddr>().is_err()) else {
         return host;
@@ -125,8 +125,8 @@ impl Providers {
 }
 
 impl ProviderPermit<'_> {
-    /// Interprets a refusal by the reply rules, and returns the result. If the refusal asks for less mail,
-    /// also limits the deliveries to the provider.
+    /// Returns what a refusal asks for, according to the reply rules. If it asks for less mail, also limits
+    /// the deliveries to the provider.
     pub(super) fn refused(&self, reply: &PeerReply) -> Option<Request> {
         let request = request_in(reply, &self.providers.rules)?;
         let pause = match request {

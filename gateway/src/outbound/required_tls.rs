@@ -12,13 +12,13 @@ use super::route_rules::{RouteRule, TlsRequirement};
 use crate::dns::RouteError;
 use crate::smtp::codec::MailDomain;
 
-/// Caches the variant of each route rule that verifies certificates. The key is the id of the original rule.
+/// Caches, for each route rule, a variant that verifies certificates. The key is the id of the original rule.
 #[derive(Default)]
 pub(super) struct RequiredTls {
     rules: Mutex<HashMap<usize, Arc<RouteRule>>>,
 }
 
-/// The route that results from the policies of a recipient's domain.
+/// A route after the TLS policies (MTA-STS, DANE) of the recipient's domain have been applied.
 pub(super) struct PolicyRoute {
     /// The rule for hosts that have no rule of their own.
     pub(super) rule: Arc<RouteRule>,

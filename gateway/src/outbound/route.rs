@@ -105,8 +105,8 @@ impl Router {
         let all = |target| MailHosts { targets: vec![target], is_complete: true };
         let (MailHosts { targets, is_complete }, port) = match (&rule.config.relay, destination) {
             (_, Destination::MailboxServer { host, port, .. }) => {
-                // Mark the route as incomplete, so that a 5xx greeting stays a temporary failure: an operator
-                // may still correct the server.
+                // A 5xx greeting is a permanent failure only on a complete route. Mark this route as
+                // incomplete, because an operator may still correct the server.
                 let hosts = MailHosts { is_complete: false, ..all(self.resolver.host(host).await?) };
                 (hosts, *port)
             }

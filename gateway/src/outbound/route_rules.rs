@@ -53,7 +53,8 @@ impl TlsRequirement {
     }
 }
 
-/// Offset from the id of a rule to the id of the rule's variant that requires TLS.
+/// A rule has variants that require TLS: for MTA-STS, DANE and REQUIRETLS. The id of each variant is the
+/// rule's id plus a different multiple of this offset.
 const REQUIRED_TLS_IDS: usize = 1 << 32;
 
 impl RouteRule {
@@ -121,8 +122,8 @@ impl RouteRule {
         interleave(first, second)
     }
 
-    /// Returns whether a 5xx reply to the connection itself indicates a configuration error. Mail must then
-    /// wait until the configuration is corrected.
+    /// Returns whether the configuration names a relay host or requires a verified certificate. A 5xx reply
+    /// to the connection then indicates a configuration error, so mail must wait until it is corrected.
     pub(super) fn is_configured_host(&self) -> bool {
         self.config.relay.is_some() || (self.config.tls.verifies_hosts() && self.required_by.is_none())
     }

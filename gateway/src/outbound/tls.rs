@@ -42,8 +42,8 @@ pub fn verified(authority: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError>
     Ok(trusting(authority)?.config().clone())
 }
 
-/// Returns the same configuration as `verified`, together with a verifier for the certificates of other
-/// connections.
+/// Returns the same configuration as `verified`, together with a verifier that can check certificates after
+/// a handshake that did not verify them.
 pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     // Several parts of a node need these certificates, and loading them reads hundreds of files.
     static SYSTEM: LazyLock<CertificateResult> = LazyLock::new(rustls_native_certs::load_native_certs);

@@ -71,8 +71,8 @@ impl Worker {
         self.end_attempt(&claim, envelope, &servers).await;
     }
 
-    /// Returns the time at which an administrator asked for a retry, if any. Such a request is recognized by
-    /// the entry being due earlier than all of its pending recipients.
+    /// Returns the time at which an administrator asked for a retry, if any. A retry was requested if the
+    /// entry is due earlier than all of its pending recipients.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -150,8 +150,8 @@ impl Worker {
         })
     }
 
-    /// Reserves memory for a message that is read whole. A message that was accepted under other settings may
-    /// exceed the largest possible reservation; it then gets that largest reservation.
+    /// Reserves memory for a message that is read whole. The amount is capped at the largest possible
+    /// reservation, because a message that was accepted under other settings may be larger.
     pub(super) async fn reserve_memory(&self, octets: u64) -> Result<Reservation> {
         let budget = &self.inner.parts.budget;
         let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());

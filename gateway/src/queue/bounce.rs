@@ -134,10 +134,10 @@ impl Worker {
         Ok(Some(StagedReport { entry, staged }))
     }
 
-    /// Returns the DKIM-Signature fields of a report. The report's From address is at this server's host
-    /// name. The signing domain is the host name or, if this system cannot sign for it, the closest parent
-    /// domain that it can sign for. DMARC accepts this signature as aligned (RFC 7489 §3.1.1). The result is
-    /// empty if there is no such domain.
+    /// Returns the DKIM-Signature fields of a report. The domain of the report's From address is this
+    /// server's host name, so that name is the signing domain. If this system cannot sign for it, the closest
+    /// parent domain that it can sign for is used; DMARC accepts that as aligned (RFC 7489 §3.1.1). The
+    /// result is empty if there is no such domain.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();

@@ -191,8 +191,8 @@ impl Worker {
     }
 
     /// Resolves members to distinct recipients, and returns each recipient with the member that resolved to
-    /// it. Leaves out recipients that the envelope already contains. A mailing list keeps such recipients,
-    /// because its copies have different header fields.
+    /// it. For a plain group, leaves out recipients that the envelope already contains. For a mailing list
+    /// they are kept, because the list's copies have different header fields.
     async fn recipients(
         &self,
         envelope: &Envelope,

@@ -48,8 +48,8 @@ struct ListMessage {
 /// Recipients to try in one attempt, by their positions in the envelope.
 pub(super) struct DueRecipients {
     pub(super) positions: Vec<usize>,
-    /// Whether the directory replica is current. Only then is it certain that the remote recipients have not
-    /// become local.
+    /// Whether this node's replica of the directory is up to date. If it is not, the domain of a remote
+    /// recipient may have become local without this node knowing.
     pub(super) is_current: bool,
     /// When an administrator asked for the attempt.
     pub(super) retry_requested: Option<Instant>,

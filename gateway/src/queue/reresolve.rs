@@ -102,8 +102,8 @@ fn replace_recipient(
     positions
 }
 
-/// Turns a routing loop into a temporary failure. In such a loop, the domain's only mail host is this server.
-/// The domain may just have become local, and this node may not know that yet.
+/// Turns a routing loop (the domain's only mail host is this server) into a temporary failure, because the
+/// domain may just have become local without this node knowing yet.
 pub(super) fn loop_as_temporary(delivery: DeliveryResult) -> DeliveryResult {
     let doubt = |outcome: RecipientResult| match outcome {
         RecipientResult::Refused(refusal) if refusal.status == ROUTING_LOOP && refusal.host.is_none() => {

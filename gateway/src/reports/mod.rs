@@ -1,7 +1,7 @@
 //! Reports about domains. A DMARC report (RFC 9990) says how a receiver judged mail that claimed to come from
 //! the domain. A TLS report (RFC 8460) says whether a sender could reach the domain's mail hosts by TLS.
 //!
-//! Reports from other mail systems arrive at an address that every domain has. They are handled by
+//! Reports from other mail systems arrive at the `sterna-reports` address of a domain. They are handled by
 //! `attachment` (the files in a message), `records` (what is stored), `parse`, `receive` and `summary` (what
 //! administrators see). This system's own reports are made by `observer` (counts in memory), `compose` and
 //! `send`.

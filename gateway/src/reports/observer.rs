@@ -75,7 +75,8 @@ impl Record for Counted<ObservedConnection> {
     const VERSION: u8 = 1;
 }
 
-/// Counts observations. Cheap to clone; clones share the memory. The `Default` observer counts nothing.
+/// Counts observations. Cheap to clone; clones share the counts. `Observer::default()` is disabled and
+/// counts nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Observer {
     pending: Option<Arc<Pending>>,
@@ -119,7 +120,7 @@ impl<T: Eq + Hash> Counts<T> {
 }
 
 impl Observer {
-    /// Creates an observer that counts. The `Default` observer does not.
+    /// Creates an enabled observer. `Observer::default()` creates a disabled one.
     pub fn new() -> Self {
         Self { pending: Some(Arc::default()) }
     }

@@ -136,8 +136,8 @@ impl ReportSender {
         let (submitter, domain) = (author.name.as_str(), due.domain.as_str());
         let (from, contact) = (format!("{ADDRESS}@{submitter}"), format!("postmaster@{submitter}"));
         let context = ReportContext { submitter, contact: &contact, day: due.day, domain };
-        // Do the DNS lookups before taking the observations from the store. A failed lookup can be retried,
-        // but removed observations are gone.
+        // Do the DNS lookups first. Taking the observations removes them from the store, so a lookup that
+        // failed afterwards would lose them.
         match kind {
             Observed::Messages => {
                 let target = report_target(&self.resolver, domain).await?;

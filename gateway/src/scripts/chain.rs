@@ -57,7 +57,7 @@ impl ScriptChain {
         Self { scripts: parsed, answers: Answers::default(), questions: vec![0; scripts.len()] }
     }
 
-    /// Marks the script that requested an impossible action as failed.
+    /// Marks a script as failed because it requested `action`, which cannot be carried out.
     pub(super) fn fail(&mut self, ran: &ChainOutcome, action: &Action, reason: String) {
         let error = ScriptError::new(1, reason);
         let wanted =
@@ -69,7 +69,7 @@ impl ScriptChain {
     }
 }
 
-/// The stores in which the scripts' questions are looked up.
+/// The stores that answer the lookups (`Question`) that scripts request.
 pub(super) struct Lookups<'a> {
     pub(super) directory: &'a Directory,
     pub(super) database: &'a Database,

@@ -191,8 +191,8 @@ impl MailFilter {
         Ok(())
     }
 
-    /// Returns the sender that a return path stands for, and the domain of the path. Returns `None` if this
-    /// installation did not create the path, or if the path has expired.
+    /// Decodes the return path of forwarded mail: returns the original sender, and the domain of the path.
+    /// Returns `None` if this installation did not create the path, or if the path has expired.
     pub async fn original_sender(&self, path: &SmtpAddress) -> Result<Option<(SmtpAddress, DomainId)>> {
         let MailDomain::Name(name) = path.domain() else { return Ok(None) };
         let Some(domain) = self.directory.domain(name).await? else { return Ok(None) };
@@ -233,8 +233,8 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
 }
 
 /// Adds the recipients in `new` that do not receive the message yet. `from` is the position of the recipient
-/// that forwards the message to them. If a new recipient is already present but on hold as junk, it replaces
-/// the held recipient.
+/// that forwards the message to them. If the envelope already has one of them on hold as junk, the new
+/// recipient replaces the held one.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     let mut recipients = Vec::new();
     for recipient in new {

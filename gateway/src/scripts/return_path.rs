@@ -2,8 +2,9 @@
 //! checks SPF for the forwarding domain. A report sent to the path goes to the original sender.
 //!
 //! `SRS0=HASH=DAY=example.net=bob@forwarder.example` stands for `bob@example.net`. If the sender is already
-//! an SRS address of another forwarder, an `SRS1` address names that forwarder and keeps the rest. Only
-//! addresses with a valid hash are accepted, and only for [`RETURN_PATH_DAYS`] days.
+//! an SRS address of another forwarder, the new path is an `SRS1` address. It contains that forwarder's
+//! domain and the data of the sender's local part. Only addresses with a valid hash are accepted, and only
+//! for [`RETURN_PATH_DAYS`] days.
 //!
 //! Many servers refuse local parts over 64 octets. A longer local part is replaced by `SRS2=TOKEN`, and the
 //! sender is stored under that token.
@@ -93,7 +94,7 @@ pub fn stored_sender(local_part: &str) -> Option<OperationId> {
     mark.eq_ignore_ascii_case("srs2").then(|| OperationId::derived(&[b"return path", token.as_bytes()]))
 }
 
-/// Returns whether a local part looks as if it belongs to an SRS address.
+/// Returns whether a local part begins with `SRS0=`, `SRS1=` or `SRS2=`, ignoring case.
 pub fn is_marked(local_part: &str) -> bool {
     local_part
         .get(..5)

@@ -150,8 +150,8 @@ impl Indexer {
             let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
-            // A postponed mailbox is later due with the reason `ExpungedText`, even if it was first due
-            // because of new documents.
+            // Check for documents for `ExpungedText` too. A mailbox that was due because of new documents
+            // and was postponed becomes due again with that reason.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
             if is_due {

@@ -26,8 +26,8 @@ impl<'m> PartView<'m> {
         self.structure.subtree(part)
     }
 
-    /// Returns the header of a part. The header of an attached message belongs to the child of the
-    /// `message/rfc822` part.
+    /// Returns the header of a part. An attached message counts as two parts: the `message/rfc822` part, and
+    /// a child part that has the attached message's own header.
     pub(super) fn header(&self, part: usize) -> &'m [u8] {
         let range = self.structure.parts().get(part).map_or(0..0, |part| part.header.clone());
         self.message.get(range.start as usize..range.end as usize).unwrap_or_default()

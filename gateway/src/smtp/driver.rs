@@ -86,8 +86,8 @@ fn message_memory(service: &ServerContext, client: IpAddr) -> Reservation {
 }
 
 impl<P: Policy> ServerConnection<P> {
-    /// Runs one step of the session. The policy's futures are boxed to save memory. A connection's task is as
-    /// large as its largest future, although most connections only wait for their client.
+    /// Runs one step of the session. The policy's futures are boxed to save memory. Without boxing, every
+    /// connection's task would be as large as the largest future, even while it only waits for its client.
     async fn step(&mut self) -> Flow {
         // With pipelined input the task never has to wait, so it yields to other tasks here.
         tokio::task::consume_budget().await;

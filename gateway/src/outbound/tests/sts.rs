@@ -109,7 +109,7 @@ async fn sender_requires_tls_for_the_whole_way() {
     assert_eq!((count(&old, "MAIL"), count(&new, "MAIL FROM:<a@us.test> REQUIRETLS")), (0, 1));
     assert_eq!(run_with(&outbound, "b@old.test", SenderTls::Required).await, "5.7.30");
     assert_eq!(run_with(&outbound, "b@bare.test", SenderTls::Required).await, "5.7.10");
-    // Nothing confirms that this is the right host.
+    // Neither DNSSEC nor an MTA-STS policy confirms that this is the domain's mail host.
     assert_eq!(run_with(&outbound, "b@free.test", SenderTls::Required).await, "5.7.10");
     assert_eq!((count(&old, "MAIL"), count(&bare, "MAIL"), count(&free, "MAIL")), (0, 0, 0));
 

@@ -70,7 +70,8 @@ fn condition(scope: &mut Scope, nodes: &[Node]) -> Result<Command> {
         has_else = node.name == "else";
         arguments.finish()?;
         let is_dead = matches!(test, Test::Constant(false));
-        // If this server lacks an extension, it cannot check that extension's commands (RFC 5463 §4).
+        // Skip a block that is guarded by `ihave` of an unsupported extension, because this server cannot
+        // check that extension's commands (RFC 5463 §4).
         if is_dead && node.tests.iter().any(asks_for_extension) {
             continue;
         }

@@ -49,8 +49,9 @@ pub(in crate::sieve) const CAPABILITIES: [&str; 37] = [
     "virustest",
 ];
 
-/// Extensions that let a script reveal the text of a message. The script could send the text elsewhere, use
-/// it as a folder name, or put it into an error that the trace shows.
+/// Extensions that domain administrators may not use, because they let a script reveal the text of a message.
+/// The script could send the text elsewhere, use it as a folder name, or put it into an error that the
+/// message trace shows.
 const SENDING: [&str; 4] = ["enotify", "notify", "variables", "extracttext"];
 
 /// The author of a script.

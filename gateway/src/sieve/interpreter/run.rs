@@ -127,7 +127,7 @@ impl State<'_> {
         }
     }
 
-    /// Runs the block for the message and each of its parts. In a nested loop, runs it for the parts inside
+    /// Runs the block for the message and each of its parts. In a nested loop, runs it only for parts inside
     /// the outer loop's current part.
     fn for_every_part(&mut self, block: &[Instruction]) -> Step<Flow> {
         let outer = self.frame.part;

@@ -53,13 +53,13 @@ pub(super) struct State<'a> {
     pub(super) flags: Vec<String>,
     pub(super) outcome: Outcome,
     pub(super) implicit_keep: bool,
-    /// Whether any script of the chain has started. `first_action` is the index of the current script's first
-    /// action.
+    /// Whether any script of the chain has started.
     pub(super) has_begun: bool,
+    /// Index of the current script's first action.
     pub(super) first_action: usize,
-    /// Names of the scripts that are running, outermost first. `included` has the names of all scripts that
-    /// were included so far.
+    /// Names of the scripts that are running, outermost first.
     pub(super) open_scripts: Vec<(bool, String)>,
+    /// Names of all scripts that were included so far.
     pub(super) included: HashSet<(bool, String)>,
     work: usize,
 }

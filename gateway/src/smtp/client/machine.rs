@@ -14,7 +14,7 @@ use crate::limits::{OUTBOUND_COMMAND_TIMEOUT, OUTBOUND_DATA_DONE_TIMEOUT, OUTBOU
 /// When to use STARTTLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TlsUse {
-    /// Never. Connections that use TLS from the start also have this value.
+    /// Never send STARTTLS: the connection either stays in plaintext or uses TLS from the start.
     Never,
     /// If the server announces it.
     IfOffered,

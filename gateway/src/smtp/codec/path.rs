@@ -253,8 +253,8 @@ fn domain(text: &str) -> Result<(MailDomain, &str), SyntaxError> {
     Ok((MailDomain::Name(name), &text[end..]))
 }
 
-/// `IPv4-address-literal / IPv6-address-literal` (RFC 5321 §4.1.3); no `General-address-literal` tag is
-/// registered.
+/// Parses `IPv4-address-literal / IPv6-address-literal` (RFC 5321 §4.1.3). `General-address-literal` is not
+/// supported, because no tag is registered for it.
 fn address_literal(text: &str) -> Option<IpAddr> {
     match text.split_at_checked("IPv6:".len()) {
         Some((tag, address)) if tag.eq_ignore_ascii_case("IPv6:") => address.parse().ok().map(IpAddr::V6),
