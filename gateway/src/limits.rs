@@ -14,8 +14,9 @@ pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
-/// When a port is at its connection limit, one search for idle connections serves several new clients. The
-/// number of clients served is the number of open connections divided by this value.
+/// When a port is at its connection limit, each new client evicts an idle connection. Finding one means
+/// searching all connections, so each search keeps candidates for further evictions. Their number is the
+/// number of open connections divided by this value.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
@@ -35,8 +36,8 @@ pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// Number of first clients whose addresses are compared. A warning is logged if they all have the same
-/// private address.
+/// Number of clients that are checked, starting with the first to connect. If they all have the same private
+/// address, a proxy or NAT probably hides their real addresses, and a warning is logged.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.
@@ -125,11 +126,11 @@ pub const BCRYPT_COST: u32 = 14;
 pub const SHA_CRYPT_ROUNDS: u32 = 500_000;
 /// Maximum rounds of an imported PBKDF2 hash: about a second.
 pub const PBKDF2_ROUNDS: u32 = 2_000_000;
-/// Minimum interval between two SCRAM checks. Each check tests whether SCRAM works for all accounts, and is
-/// repeated after the directory has changed.
+/// After each change of the directory, a node checks whether SCRAM works for all accounts. This is the
+/// minimum interval between two such checks.
 pub const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The duration of the last SCRAM check is multiplied by this factor. The next check waits at least that
-/// long, and at least [`SCRAM_CHECK_INTERVAL`].
+/// Limits the share of time that a node spends on SCRAM checks. After a check, the node waits this many times
+/// as long as the check took, but at least [`SCRAM_CHECK_INTERVAL`].
 pub const SCRAM_CHECK_SHARE: u32 = 50;
 /// How long a login waits for its imported hash to be replaced. Without a quorum the login continues after
 /// this time.
@@ -164,8 +165,8 @@ pub const LOGIN_CACHE_ENTRIES: u64 = 100_000;
 /// Lifetime of a cached login. The cache avoids hashing the password each time for clients that reconnect
 /// every few minutes.
 pub const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
-/// Logins with the same account, protocol, address and credential are recorded only once per node in this
-/// interval.
+/// Within this interval, a node does not record a repeated login again. A login is a repetition if it has the
+/// same account, protocol, address and credential.
 pub const LOGIN_RECORD_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// Maximum number of logins that a node remembers in order to detect repetitions. Each takes about 64 octets.
 /// When the limit is reached, the node forgets them all.
@@ -200,7 +201,8 @@ pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 6
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
-/// Once a source has this many unsuccessful attempts, stored password hints no longer improve its rank.
+/// A password that matches the account's stored hint is checked with a higher priority, but only while its
+/// source has fewer than this many unsuccessful attempts.
 pub const STORED_HINT_FAILURES: usize = 5;
 /// Timeout for reading an account's stored logins while password checks are queued. After a timeout the
 /// source is treated as unknown.
@@ -516,8 +518,8 @@ pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum pause after a provider has asked this server to slow down.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// Number of messages per allowed connection that a rate-limited provider must accept before its connection
-/// limit grows by one.
+/// Controls how fast the connection limit for a rate-limited provider recovers. The limit grows by one after
+/// the provider has accepted this number of messages times the current limit.
 pub const PROVIDER_ACCEPTED: usize = 10;
 /// Number of concurrent deliveries per sender that a node treats as personal mail. Further deliveries count
 /// as bulk mail, which yields to other mail.

@@ -89,8 +89,8 @@ impl BackupMx {
             let _ = done.send(());
         });
         if tokio::time::timeout(limits::HAND_OVER_REPLY_TIMEOUT, is_done).await.is_err() {
-            // The commit continues, and may take a minute to fail. A probe detects an outage sooner. Once the
-            // outage is known, replies to later messages no longer wait for a hand-over.
+            // The hand-over is still running and may take a minute to fail, so probe the primary region to
+            // detect an outage sooner. During a known outage, replies no longer wait for a hand-over.
             let primary = self.inner.primary.clone();
             self.inner.drain.spawn(async move {
                 primary.probe().await;

@@ -12,8 +12,8 @@ use sterna_storage::{Error, Result};
 
 use crate::deliver::Envelope;
 
-/// Id of the key that encrypts all held bodies. The domains' keys cannot be used, because they are stored in
-/// the primary region. No domain has this id.
+/// Id of the key that encrypts all held bodies. It is a `DomainId` that no real domain has. The keys of the
+/// real domains cannot be used, because they are stored in the primary region.
 const HOLDING_KEY: DomainId = DomainId(0);
 
 /// The holding store. Cheap to clone.

@@ -102,7 +102,7 @@ impl Primary {
     }
 
     /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region is unavailable or the
-    /// check times out. That region later accepts the held message even if the account is over quota.
+    /// check times out. In that case the message is later handed over even if the account is over quota.
     pub async fn check_quota(&self, account: AccountId, octets: u64, quota: Quota) -> Result<()> {
         let Some(stores) = self.inner.stores.get().filter(|_| self.is_available()) else { return Ok(()) };
         let checked = stores.mail.check_quota(account, octets, quota);

@@ -1,5 +1,5 @@
-//! DNS block and allow lists (RFC 5782). Only the configured answers mean "listed". Any other answer is
-//! treated as an error code, such as "too many queries". After an error code the list is switched off for a
+//! DNS block and allow lists (RFC 5782). Each list is configured with the return codes that mean "listed".
+//! Any other return code is treated as an error, such as "too many queries", and switches the list off for a
 //! while.
 
 use std::net::{IpAddr, Ipv4Addr};

@@ -8,7 +8,7 @@ use super::header_fields::spam_status;
 use super::verdict::{Action, DomainVerdict};
 use crate::limits;
 
-/// Returns the judgement for the message, and each domain verdict that differs from that judgement.
+/// Returns one overall judgement for the message, and the verdicts of the domains that judge it differently.
 /// Returns `None` if `judged` is empty.
 ///
 /// The message is deferred if any domain defers it, and refused only if all domains refuse it. If only some

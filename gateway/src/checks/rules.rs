@@ -62,8 +62,8 @@ impl<'m> RuleView<'m> {
     }
 
     /// Returns the first rule that matches. If a message is too large or complex to be tested against a rule,
-    /// the rule counts as matched, so that a sender cannot evade it by padding the message. Rules with the
-    /// action `Accept` never match such a message.
+    /// the rule counts as matched, so that a sender cannot evade it by padding the message. The exception is
+    /// a rule with the action `Accept`, which then counts as not matched.
     pub(super) fn first_match(&self, rules: &[MailRule]) -> Option<MatchedRule> {
         let (rule, number) = rules.iter().zip(1..).find(|(rule, _)| match &rule.test {
             RuleTest::Sender(patterns) => self.has_sender(patterns, rule.action),

@@ -1,5 +1,5 @@
-//! The result of the checks on arrival. It is stored with queued mail in the postcard format, so fields and
-//! variants must never be added, reordered or removed.
+//! The result of the checks on an incoming message. It is stored with queued mail in the `postcard` format,
+//! so fields and variants must never be added, reordered or removed.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage::types::DomainId;

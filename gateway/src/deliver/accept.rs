@@ -167,8 +167,8 @@ impl Deliverer {
         let is_claimed = has_local || handoff.is_some();
         let entry = Entry::new(id, self.now(), (staged.id, staged.size), envelope.new_payload()?);
         let copies = journal.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<Entry>>>()?;
-        // The trace step gets its timestamp before the commit. After the commit, the queue worker could
-        // record its steps first.
+        // Timestamp the trace step before the commit. Otherwise the steps of the queue worker could get
+        // earlier timestamps than this step.
         let queued = queued_step(id, &envelope);
         let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
             if let Some(sent) = &sent {
@@ -188,8 +188,8 @@ impl Deliverer {
         });
         let put = put.await;
         if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
-            // The commit may have succeeded. In that case this node holds the claim, and no other node would
-            // process the entry.
+            // The commit may have succeeded. In that case this node has claimed the entry and no other
+            // node would process it, so record the possible claim.
             self.inner.queue.note_unknown_claim(id);
         }
         if put? != entry.body {
@@ -364,7 +364,8 @@ mod tests {
         let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;
         assert!(matches!(second, Err(Error::Exists(_))), "{second:?}");
         assert_eq!(fixture.queue.entry(id).await.expect("is there"), first);
-        // No client can resend a DSN. After this error, the code that queues a DSN must generate another id.
+        // A DSN has no client that would send it again. So if its queue id is taken, the code that queues the
+        // DSN must generate another id.
         let reserved = fixture.database.run(async |tx| queue_id::reserve(tx, &first.entry).await).await;
         assert!(matches!(reserved, Err(Error::Exists(_))), "{reserved:?}");
     }

@@ -28,8 +28,8 @@ pub struct AutomaticMail {
 }
 
 impl AutomaticMail {
-    /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is in a domain of
-    /// this system and does not exist.
+    /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is an unknown
+    /// address in a domain of this system.
     pub async fn queue(self, deliverer: &Deliverer, directory: &Directory) -> Result<Option<QueueId>> {
         let Self { sender, to, message, signatures, body_domain, written } = self;
         let resolved = match to.address() {

@@ -21,8 +21,8 @@ impl EndBackoff {
         Self { id, backoff: Backoff::new(first, MAX_BACKOFF) }
     }
 
-    /// Returns `true` if `last` shows that the claim has ended. `last` is the result of the latest attempt.
-    /// If the claim has not ended, waits for the backoff and returns `false`.
+    /// Takes the result of the latest attempt as `last`. Returns `true` if the claim has ended. Otherwise
+    /// waits for the backoff and returns `false`.
     pub async fn wait_unless_done(&mut self, last: Result<()>) -> bool {
         match last {
             Ok(()) => return true,

@@ -1,8 +1,8 @@
 //! The payload of a queue entry: a message's SMTP envelope and the state of each recipient. Written when the
 //! message is accepted, and again after each attempt.
 //!
-//! Stored in postcard, which identifies fields and variants by position: renaming them is safe, adding or
-//! reordering them is not.
+//! The payload is stored in the `postcard` format, which identifies fields and variants by position. Renaming
+//! them is safe; inserting or reordering them is not.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -84,8 +84,8 @@ pub struct Envelope {
     /// The sender's TLS requirements for delivery to other servers.
     #[serde(default)]
     pub sender_tls: SenderTls,
-    /// The archives that still need their copies. Set only in the holding store of a backup region: the
-    /// hand-over queues the copies.
+    /// The archives that must still get a copy of the message. Set only while a backup region holds the
+    /// message. The copies are queued when the message is handed over to the primary region.
     #[serde(default)]
     pub journal: Option<Box<Journal>>,
 }
@@ -340,8 +340,8 @@ impl Envelope {
         shown.map(|recipient| recipient.address.to_string()).collect::<Vec<_>>().join(",")
     }
 
-    /// Resets each failed recipient to pending if its DSN was due but was not sent. The next attempt resolves
-    /// these addresses again. Returns whether any recipient was reset.
+    /// Resets each failed recipient to pending if its failure has not been reported in a DSN (`reported` is
+    /// `false`). The next attempt resolves these addresses again. Returns whether any recipient was reset.
     pub fn reopen_unreported(&mut self) -> bool {
         let is_unreported = |one: &&mut Recipient| one.state == RecipientState::Failed && !one.reported;
         let mut has_any = false;

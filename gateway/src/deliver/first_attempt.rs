@@ -51,8 +51,8 @@ async fn end_claim(queue: &Queue, claim: &Claim, envelope: &Envelope) {
     }
 }
 
-/// Returns when the entry is due for the queue worker. It is due at once, unless all remaining recipients are
-/// waiting for a retry.
+/// Returns when the queue worker should process the entry: the earliest time at which a recipient is due. A
+/// pending recipient is due at its next attempt. A recipient that only needs a DSN is due at `at_once`.
 fn next_due(envelope: &Envelope, at_once: Timestamp) -> Timestamp {
     let unfinished = envelope.recipients.iter().filter(|one| !one.is_final() || !one.reported);
     let due = unfinished.map(|one| if one.is_final() { at_once } else { one.next_attempt });

@@ -34,10 +34,12 @@ pub struct RestrictedForwards {
 }
 
 impl RestrictedForwards {
-    /// Applies a restriction to `destinations`, which are what `address` resolves to. If `address` is a
-    /// group, they are what its members resolve to. Forward-only accounts get a local copy. For junk,
-    /// addresses at other systems are removed if another destination remains. Otherwise these addresses are
-    /// marked to be put on hold.
+    /// Applies a restriction to the destinations of `address`. For a group, `destinations` are the resolved
+    /// members.
+    ///
+    /// With either restriction, forward-only accounts get a local copy. For junk, the addresses at other
+    /// systems are also removed. If that would leave no destination, they are marked to be put on hold
+    /// instead.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -65,8 +67,9 @@ impl RestrictedForwards {
         }
     }
 
-    /// Exempts an address from the hold if a recipient with a verdict other than junk also forwards to it.
-    /// `recipients` yields every recipient of the message, paired with `true` if its verdict is junk.
+    /// Exempts forwarding targets from the hold. A message can be junk for one recipient and not for another.
+    /// If both forward to the same address, the message is forwarded there. `recipients` yields every
+    /// recipient of the message, paired with `true` if its verdict is junk.
     pub fn exempt_clean<'a>(&mut self, recipients: impl Iterator<Item = (&'a mut ResolvedRecipient, bool)>) {
         if self.held.is_empty() {
             return;

@@ -1,6 +1,6 @@
-//! Delivers to local accounts. Every local copy is stored here, whether its message is just being accepted or
-//! is a queue entry. Repeating the delivery of an entry within `DELIVERY_RETENTION` has no effect: the
-//! operation id is derived from queue id and account.
+//! Delivers to local accounts. This module stores every local copy, both of messages that are being accepted
+//! and of queued messages. Repeating the delivery of a queued message within `DELIVERY_RETENTION` has no
+//! effect, because each attempt derives the same operation id from the queue id and the account.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -125,9 +125,9 @@ impl Resolver {
         }
     }
 
-    /// Tests the name servers with a query for the root zone, which every resolver can answer. The timeout of
-    /// another query does not prove that the name servers are down, because the cause may be the
-    /// authoritative servers of the queried domain.
+    /// Tests whether the name servers are down. An ordinary query that times out does not prove this, because
+    /// the authoritative servers of the queried domain may be at fault. So the test queries the root zone,
+    /// which every resolver can answer.
     fn test_name_servers(&self) {
         if !self.silence.begin_test() {
             return;

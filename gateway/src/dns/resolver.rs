@@ -226,7 +226,8 @@ fn unanswered(name: &str, error: &NetError) -> RouteError {
     RouteError::temporary("4.4.3", format!("DNS lookup of {name} failed"))
 }
 
-/// Alternates between the two lists, so that a broken IPv4 or IPv6 network costs only one attempt.
+/// Merges two address lists by taking from each in turn. If IPv4 or IPv6 is broken, the next attempt then
+/// uses the other protocol.
 pub(crate) fn interleave(first: Vec<IpAddr>, second: Vec<IpAddr>) -> Vec<IpAddr> {
     let (mut first, mut second) = (first.into_iter(), second.into_iter());
     let mut addresses = Vec::new();

@@ -172,8 +172,9 @@ impl ZoneEditor {
         }
     }
 
-    /// Returns whether the name exists in the zone. This is tested with an update that has only a
-    /// prerequisite, because wildcards do not apply to updates (RFC 2136 §1.1.3, §2.4.4).
+    /// Returns whether the name exists in the zone. A query could be answered from a wildcard, but wildcards
+    /// do not apply to updates. So this sends an update that has only a prerequisite (RFC 2136 §1.1.3,
+    /// §2.4.4).
     async fn is_in_use(&self, name: &Name) -> Result<bool, UpdateError> {
         let mut update = self.empty_update();
         update.add_pre_requisite(condition(name, DNSClass::ANY, RecordType::ANY));

@@ -36,8 +36,8 @@ impl Acceptor {
         }
     }
 
-    /// Returns whether a sender's TLS requirement will be honoured. For this, every node that may deliver the
-    /// message must be able to read the envelope's `sender_tls` field.
+    /// Returns whether a sender's TLS requirement will be honoured. That is the case only if every node that
+    /// may deliver the message runs a release that can read the envelope's `sender_tls` field.
     pub(super) fn keeps_required_tls(&self) -> bool {
         self.database().is_none_or(|database| database.begin().may_write(DataFormat::SENDER_TLS))
     }

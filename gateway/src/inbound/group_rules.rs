@@ -14,10 +14,11 @@ use crate::message::{authors, header};
 use crate::smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use crate::smtp::session::Transaction;
 
-/// Reply to a recipient that would share a transaction with a restricted group. The client retries that
-/// recipient in another transaction. The group must be the only recipient, so that the whole message can be
-/// refused if its author may not write to the group. Otherwise a DSN would be needed, and it could go to a
-/// forged address.
+/// Reply to a recipient that would share an SMTP transaction with a restricted group. The client retries that
+/// recipient in another transaction.
+///
+/// If the group is the only recipient, the whole message can be refused when its author may not write to the
+/// group. With further recipients, the refusal would need a DSN, which could go to a forged address.
 const GROUP_ALONE: Reply =
     Reply::new(452, E(4, 5, 3), "Not together with a group that has restrictions, send it separately");
 const AUTOMATIC: Reply = Reply::new(550, E(5, 7, 1), "Mailing lists accept no automatic replies");
@@ -36,8 +37,8 @@ pub(super) async fn may_send_as(
     })
 }
 
-/// Keeps a restricted group alone in its transaction, for mail from other servers. Refuses an additional
-/// recipient if that recipient or an earlier recipient is a restricted group.
+/// Ensures that a restricted group is the only recipient of its SMTP transaction. This applies to mail from
+/// other servers. An additional recipient is refused if it or an earlier recipient is a restricted group.
 pub(super) fn check_transaction(
     transaction: &Transaction<Admission>,
     candidate: &Admission,

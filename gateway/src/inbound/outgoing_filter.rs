@@ -117,7 +117,7 @@ impl OutgoingFilter {
 }
 
 /// Returns the id of the account's spam counter. A new password starts a new counter, so that the owner can
-/// send again. The label is part of stored keys: do not rename it.
+/// send again. The string that the id is derived from is part of stored keys: do not change it.
 fn counter(account: &Account) -> OperationId {
     let password = account.password_hash.as_ref().map(|hash| hash.expose().as_bytes()).unwrap_or_default();
     let (id, epoch) = (account.id.0.to_be_bytes(), account.session_epoch.to_be_bytes());

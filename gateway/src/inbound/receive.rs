@@ -71,8 +71,9 @@ pub struct PendingMessage {
 impl PendingMessage {
     /// Assigns queue id and time of arrival to a message that was just received.
     ///
-    /// If the first line begins with white space, it would continue this server's own trace fields. In that
-    /// case an empty line is put in front, which turns the whole message into body text.
+    /// A first line that begins with white space would be read as a continuation of the header fields that
+    /// this server prepends. To prevent that, an empty line is put in front of such a message, which turns
+    /// all of it into body text.
     pub fn new(mut incoming: ReceivedMessage<Admission>, memory: Reservation) -> Self {
         if matches!(incoming.message.first(), Some(b' ' | b'\t')) {
             incoming.message.splice(..0, *b"\r\n");

@@ -64,8 +64,8 @@ pub(super) fn receives(transaction: &Transaction<Admission>) -> bool {
     transaction.recipients.iter().any(is_report)
 }
 
-/// Returns whether the recipient is a report address that [`admit`] has accepted. Every other recipient
-/// resolves to an account or a remote address.
+/// Returns whether the recipient is a report address that [`admit`] has accepted. Such an address is the only
+/// kind of recipient that resolves to neither an account nor a remote address.
 fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
     let wanted = &recipient.admission.wanted;
     wanted.accounts.is_empty() && wanted.remote_addresses.is_empty()

@@ -1,5 +1,5 @@
-//! When a member sends mail in the name of a shared mailbox, files a copy in the Sent folder of that mailbox,
-//! so that the whole team can see it.
+//! Files a copy of mail that is sent on behalf of a shared mailbox in that mailbox's Sent folder, so that all
+//! members can see it.
 
 use sterna_storage::Result;
 use sterna_storage::directory::Account;

@@ -349,8 +349,8 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
 }
 
-/// Encodes a message if necessary. If there is not enough memory, the message stays unchanged. Many servers
-/// accept it anyway.
+/// Encodes a message if necessary. If there is not enough memory, the message is sent without encoding, since
+/// many servers accept it in that form too.
 async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.

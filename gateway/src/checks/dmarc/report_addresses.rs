@@ -9,7 +9,7 @@ use crate::dns::{LookupError, Resolver};
 use crate::limits::REPORT_ADDRESSES;
 use crate::smtp::codec::{MailDomain, SmtpAddress};
 
-/// A domain's record, and the addresses for its reports.
+/// A domain's DMARC record, and the addresses that receive the domain's reports.
 #[derive(Debug)]
 pub struct ReportTarget {
     /// The record.

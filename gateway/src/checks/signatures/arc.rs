@@ -150,8 +150,8 @@ fn sets(message: &SignedMessage<'_>, now: Timestamp) -> Result<Vec<Set>, &'stati
         if ![results[position], signatures[position], seals[position]].iter().all(is_own) {
             return Err("incomplete chain");
         }
-        // Only the last signature must still be valid, because later servers may have changed or delayed the
-        // message.
+        // Only the last signature must still be valid. Earlier signatures may be expired or broken,
+        // because later servers may have delayed or changed the message.
         let now = if position + 1 == count { now } else { Timestamp::from_secs(0) };
         let signature = Signature::parse(signatures[position].1, now);
         let signature = signature.map_err(|error| error.name().1.unwrap_or("invalid"))?;

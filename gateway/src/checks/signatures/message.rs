@@ -80,7 +80,8 @@ impl<'a> SignedMessage<'a> {
         for name in names {
             let fields = self.fields(name);
             let count: &mut usize = used.entry(name.as_str()).or_default();
-            // If no field with this name is left, the signature asserts that there is no further such field.
+            // A signature may list a name more often than the field occurs. The extra entries cover no field;
+            // they prevent anyone from adding such a field later.
             if let Some(position) = fields.len().checked_sub(*count + 1) {
                 signed.push(fields[position]);
                 *count += 1;

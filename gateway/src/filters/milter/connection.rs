@@ -92,8 +92,8 @@ impl Connection {
         }
     }
 
-    /// Sends the header and the body. It does not send the end-of-message packet, which asks the milter for
-    /// its decision. Returns `Continue`, or the response with which the milter ended the transfer early.
+    /// Sends the header and the body, but not yet the end-of-message packet that asks the milter for its
+    /// decision. Returns `Continue`, or the response with which the milter ended the transfer early.
     pub(super) async fn send_message(&mut self, id: &str, message: &[u8]) -> io::Result<Response> {
         let (section, body) = message.split_at(header::length(message));
         let facts = [("i", id)];

@@ -295,8 +295,9 @@ impl Milter {
         Ok(())
     }
 
-    /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message is
-    /// not a decision. Otherwise the breaker would never open for a milter that fails only on the content.
+    /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message
+    /// does not count. If it did, each new message would reset the failure count, and the breaker would never
+    /// open for a milter that fails only on the content.
     fn note_decision(&self, response: &Response) {
         if matches!(response, Response::Accept | Response::Discard | Response::Refuse(_)) {
             self.breaker.succeeded();
