@@ -159,7 +159,7 @@ impl Network {
 
 const POISONED: &str = "no thread panics while holding the state";
 
-/// Returns the process that has a loopback socket with this port, connected to the port `peer`.
+/// Returns the id of the process that owns the loopback connection from `port` to the port `peer`.
 fn owner(port: u16, peer: u16) -> Option<u32> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
     let (local, remote) = (format!("0100007F:{port:04X}"), format!("0100007F:{peer:04X}"));

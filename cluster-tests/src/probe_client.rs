@@ -10,7 +10,7 @@ use crate::line_client::LineClient;
 use crate::server::{PASSWORD, Service, TestServer, address};
 
 /// Longest time that a response may take. The limit is far above the usual time, because the server shares
-/// two cores with the attack, with other tests, and perhaps with a compiler.
+/// two cores with the test's load generator, with other tests, and perhaps with a compiler.
 pub const SERVED_WITHIN: Duration = Duration::from_secs(20);
 
 /// Measurements of a client.

@@ -73,9 +73,9 @@ impl RelayHost {
         Some(relay)
     }
 
-    /// Starts Postfix as a server that accepts mail from loopback and sends the mail to the hosts of these
-    /// domains, which listen at `port`. Postfix's own limits are raised so that they do not slow down
-    /// delivery.
+    /// Starts Postfix as a server that accepts mail from loopback and routes it by domain. `routes` gives the
+    /// address of each domain's host, and every host listens at `port`. Postfix's own limits are raised so
+    /// that they do not slow down delivery.
     pub fn start_router(routes: &[(String, Ipv4Addr)], port: u16) -> Option<Self> {
         let routes = routes.iter().map(|(domain, host)| format!("{{{domain}=smtp:[{host}]:{port}}}"));
         let routes = routes.collect::<Vec<_>>().join(", ");

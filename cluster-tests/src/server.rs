@@ -92,7 +92,7 @@ pub struct Options {
     pub environment: Vec<(&'static str, &'static str)>,
     /// Soft and hard limit of open files.
     pub open_files: Option<(u32, u32)>,
-    /// The `sterna` binary; the one of this workspace by default.
+    /// Path of the `sterna` binary. Defaults to this workspace's binary.
     pub binary: Option<PathBuf>,
     /// Address of the [`Host`](crate::virtual_network::Host) that the server runs on. Other hosts reach the
     /// server at this address, on port 25 for SMTP and 993 for IMAP.
@@ -353,7 +353,7 @@ impl TestServer {
         if options.binary.is_none() {
             text += &format!("[managesieve]\n{}", listen("listen", Service::ManageSieve));
             text += &format!("[monitoring]\n{}", listen("listen", Service::Monitoring));
-            // The daily checks would disturb tests that run at 02:00, or that set the clock.
+            // The daily `doctor` checks would disturb tests that run at 02:00, or that set the clock.
             if !options.settings.contains("[doctor]") {
                 text += "[doctor]\ndaily = false\n";
             }

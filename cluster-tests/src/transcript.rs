@@ -1,9 +1,13 @@
 //! Plays recorded dialogues of real clients over a real socket.
 //!
-//! `@connect <service> [tls]` opens a connection. `@tls` starts TLS on an open connection. Consecutive
-//! `C:` lines are sent in one piece. `S:` lines are matched one by one, where `*` matches any text; `S: ...`
-//! matches any number of lines up to the line that matches the next `S:` pattern. `{plain:a:b}` stands for
-//! `NUL a NUL b` in base64, and `{base64:a}` for `a` in base64. `#` begins a comment.
+//! The syntax of a dialogue file:
+//!
+//! - `@connect <service> [tls]` opens a connection. `@tls` starts TLS on an open connection.
+//! - A `C:` line is sent to the server. Consecutive `C:` lines are sent in one piece.
+//! - An `S:` line is a pattern for the server's next line. In a pattern, `*` matches any text.
+//! - `S: ...` skips the server's lines until one of them matches the next `S:` pattern.
+//! - `{plain:a:b}` stands for `NUL a NUL b` in base64, and `{base64:a}` for `a` in base64.
+//! - `#` begins a comment.
 
 use std::fs;
 use std::path::Path;

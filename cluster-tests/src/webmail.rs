@@ -15,7 +15,7 @@ use crate::server::{Service, TestServer};
 /// Where Debian installs Roundcube.
 const ROUNDCUBE: &str = "/usr/share/roundcube";
 
-/// One of the programs, on loopback. Dropping it stops it.
+/// Roundcube or Radicale, running on loopback. Dropping it stops it.
 #[derive(Debug)]
 pub struct WebProgram {
     _program: Background,
@@ -92,8 +92,8 @@ fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
     configuration
 }
 
-/// Returns the lines of the list or map `key` of this service in `helm/compose-webmail.yaml`, with the names
-/// and ports of `server` filled in.
+/// Reads `helm/compose-webmail.yaml`, and returns the lines under `key` in the definition of `service`. The
+/// names and ports of `server` are filled in.
 fn recipe(server: &TestServer, service: &str, key: &str) -> Vec<String> {
     let ports = [(2993, Service::Imaps), (2465, Service::Submissions), (4190, Service::ManageSieve)];
     let adapt = |line: &str| {

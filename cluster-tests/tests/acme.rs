@@ -14,7 +14,7 @@ use sterna_cluster_tests::pebble::{ACCOUNT, Pebble, PebbleOptions};
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
 
-/// One day is long enough for tests that do not renew the certificate.
+/// Lifetime of certificates. One day is long enough for tests that do not renew the certificate.
 const LIFETIME_SECONDS: u64 = 24 * 60 * 60;
 /// Timeout for a certificate to reach all nodes. The nodes read the stored certificates at least every
 /// minute.

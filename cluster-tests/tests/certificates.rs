@@ -52,8 +52,8 @@ fn renewed_certificates_are_used_without_restart() {
         connect(&server, name, authority).succeeded();
     }
     connect(&server, HOST_NAME, server.authority()).succeeded();
-    // Other names get the default certificate. It is from the same authority, but is not valid for these
-    // names.
+    // A client that requests any other name gets the default certificate. That certificate is from the same
+    // authority, but is not valid for the requested name.
     let other = connect(&server, "example.com", server.authority()).failed();
     assert!(other.all().contains("hostname mismatch"), "{}", other.all());
 

@@ -1,5 +1,5 @@
-//! Wall clocks that jump while servers run: queued mail is neither given up nor delayed, and accepted mail
-//! remains.
+//! Makes wall clocks jump while servers run. The queue must neither give up on a message nor postpone its
+//! retries, and no accepted mail may be lost.
 
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;

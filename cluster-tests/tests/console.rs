@@ -150,8 +150,9 @@ fn check_accounts(server: &TestServer, browser: &Browser) {
     browser.type_into("Search", "CAROL");
     await_absence(browser, MARKUP);
     browser.await_text(&address("carol"));
-    // A click opens another page while a search's timer is pending. The search must not navigate back.
-    // Timers fire in the order of their deadlines, so the check runs after the search's timer.
+    // Input in the search field starts a timer, and a click opens another page before that timer fires. The
+    // delayed search must not navigate back. The test checks this in a timer with a later deadline, which
+    // therefore fires after the search's timer.
     let leave = "document.querySelector('[type=search]').dispatchEvent(new Event('input'));
         document.querySelector('main tbody a').click();
         return new Promise((done) => setTimeout(() => done(decodeURIComponent(location.hash)), 300))";

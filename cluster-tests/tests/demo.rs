@@ -1,4 +1,5 @@
-//! `sterna demo` from the user's side: its output, a command to paste, `k`, and Ctrl-C.
+//! Tests `sterna demo` as a user runs it: reads its output, runs a command that it prints, and presses `k`
+//! and Ctrl-C.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -115,7 +116,7 @@ fn cluster_demo_survives_loss_of_any_node() {
     demo.ends();
 }
 
-/// Finds the command for sending a message in the demo's output, and runs it. It spans several lines.
+/// Runs the command that the demo prints for sending a message. The command spans several lines of output.
 fn paste_the_first(lines: &[String]) {
     let start = lines.iter().position(|line| line.contains("printf")).expect("a command to paste");
     let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("a last line");

@@ -53,7 +53,7 @@ impl Forwarder {
         Self { server, sink: Sink::accepting(remote, port), _names: names }
     }
 
-    /// Sends a message to one address, and returns the message's id, which ends the reply.
+    /// Sends a message to one address. Returns the message's id, taken from the end of the server's reply.
     fn send(&self, sender: &str, to: &str, reply: &str) -> String {
         let mut wire = mail::greet(&self.server);
         wire.ask(&format!("MAIL FROM:<{sender}>"), "250");
@@ -135,8 +135,9 @@ fn clean_forward_is_not_held_with_junk() {
     server.cli(&["domain", "add", "picky.test"]);
     server.cli(&["domain", "set", "picky.test", "--rule", "junk header Subject: offer"]);
     server.cli(&["group", "add", &address("club"), "--owner", &address("bob"), "--member", "club@far.test"]);
-    // Each message has two recipients that forward to the same address. It is junk for the first recipient,
-    // an alias in `picky.test`. The second recipient is in turn an alias, a script and a group.
+    // Each message has two recipients that forward to the same address. The first recipient is an alias in
+    // `picky.test`, for which the message is junk. The second recipient differs for each message: an alias,
+    // an account with a script, and a group.
     let (names, mut wire) = (["away", "bob", "club"], mail::greet(server));
     for name in names {
         server.cli(&["alias", "add", &format!("{name}@picky.test"), &format!("{name}@far.test")]);

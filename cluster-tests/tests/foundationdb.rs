@@ -19,7 +19,8 @@ fn library() -> PathBuf {
     ))
 }
 
-/// Writes the cluster file, from which the double reads its faults.
+/// Writes `faults` to FoundationDB's cluster file. The test double reads this file to learn which faults to
+/// inject.
 fn say(folder: &Path, faults: &str) {
     let (new, file) = (folder.join("new"), folder.join("fdb.cluster"));
     let text = format!("# double: {faults}\nmail:test@127.0.0.1:4500\n");

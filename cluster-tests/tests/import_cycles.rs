@@ -1,6 +1,6 @@
-//! Rule for the source tree: no files import each other, directly or through others. Tests are exempt, and so
-//! are `mod.rs` and `lib.rs`. An item that `mod.rs` or `lib.rs` re-exports counts as imported from the file
-//! that defines the item.
+//! Checks that the source files have no import cycles, direct or indirect. Tests are exempt, and so are
+//! `mod.rs` and `lib.rs`. An item that `mod.rs` or `lib.rs` re-exports counts as imported from the file that
+//! defines the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,7 +14,8 @@ use crate::support::mail;
 
 const MANUAL: &str = include_str!("../../docs/import.md");
 
-/// Each schema, with an excerpt of the error message for each line that the import must reject.
+/// Each schema's name and expected errors. There is one excerpt of an error message for each line that the
+/// import must reject.
 const SCHEMAS: [(&str, &[&str]); 4] = [
     ("PostfixAdmin", &["password_hash", "absence note", "a catch-all"]),
     ("iRedMail", &["a catch-all", "list@iredmail.test leads to itself"]),

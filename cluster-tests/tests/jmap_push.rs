@@ -13,7 +13,8 @@ use tempfile::TempDir;
 
 use crate::support::mail;
 
-/// Name, port and certificate of the push service, which runs during each step of the script.
+/// Name, port and certificate of the push service. The service runs during each step of the Python script
+/// `jmap_push.py`.
 struct PushService {
     names: NameServer,
     port: u16,
@@ -80,7 +81,7 @@ fn cluster_pushes_once_and_survives_failover() {
     wait_for("a failed push", || (logged("cannot send a push message") > 0).then_some(()));
     service.step("later", &cluster.nodes);
 
-    // The list contains the logins at all nodes, including the node that has stopped.
+    // `sterna account logins` lists the logins at all nodes, including the node that has stopped.
     wait_for("logins at other nodes", || {
         let logins = other.cli(&["account", "logins", &address("ann")]).succeeded().stdout;
         (logins.contains("jmap") && logins.contains("imap")).then_some(())

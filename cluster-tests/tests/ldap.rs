@@ -33,7 +33,7 @@ fn start(table: &str) -> TestServer {
 #[test]
 fn ldap_directory_checks_passwords() {
     let mut ldap = OpenLdap::start(&address("ann"), "ldap word");
-    // The first server does not exist.
+    // The first LDAP server in the list does not exist.
     let servers = format!("servers = [\"ldaps://localhost:1\", \"{}\"]\n", ldap.tls_url());
     let authority = format!("authority = {:?}\n", ldap.authority());
     let server = start(&format!("{servers}{authority}user = \"uid={{local}},ou=people,{BASE}\"\n"));

@@ -199,7 +199,8 @@ fn account_that_sends_spam_is_stopped() {
 
     server.cli(&["queue", "release", "--sender", &address("ann")]);
     assert!(!server.cli(&["queue", "list"]).stdout.contains("held"));
-    // Changing the password lifts the block, because the thief does not know the new password.
+    // Changing the password lets the account send again. An attacker who stole the old password to send spam
+    // does not know the new password.
     let mut change = server.command(&["account", "password", &address("ann"), "--password-stdin"]);
     run_with(&mut change, format!("{PASSWORD}\n").as_bytes()).succeeded();
     assert!(send("ann", "Hello.").starts_with("250"));

@@ -200,8 +200,8 @@ fn killed_migration_completes_when_repeated() {
     let before = seen(&old);
     stop(&mut old);
     let mut new = TestServer::prepare(&on_one_machine());
-    // Kill the first run before it has written anything. Kill each further run one stage later. The stages
-    // are: the new metadata, the ownership marker, the first long body, and the first segment.
+    // Kill the first run before it has written anything. Kill each further run as soon as it has written the
+    // next of these: the new metadata, the ownership marker, the first long body, and the first segment.
     let holds = |folder: &str| {
         let mut files = fs::read_dir(new.data().join(folder)).into_iter().flatten();
         files.next().is_some()

@@ -154,7 +154,7 @@ fn redirected_messages_reach_their_new_recipients() {
     names.add_address("right.test", remote);
     let sink = Sink::accepting(remote, port);
     mail::submit(&server, "ann", &["x@wrong.test", "y@wrong.test"], "Subject: redirected\r\n\r\nHello.\r\n");
-    // Retry the command, because it skips an entry that is being delivered.
+    // Retry the redirect command, because it skips a queue entry while a delivery attempt is in progress.
     let redirect = |options: &[&str]| {
         wait_for("a redirected message", || {
             let said = server.cli(&[&["queue", "redirect"], options].concat()).stdout;

@@ -49,7 +49,7 @@ fn full_backup_node_hands_over_held_mail() {
     assert!(accepted > 100, "too few messages for more than one hand-over batch: {accepted}");
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, mx)).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
-    // The disk stays full, so the hand-over must work without free space.
+    // The disk stays full, so the backup node must hand its mail over to the primary without free space.
     primary.run();
     let count = accepted + 1;
     wait_for("all mail", || (mail::count(&primary, "ann") >= count).then_some(()));
@@ -62,8 +62,8 @@ fn full_backup_node_hands_over_held_mail() {
 /// Promotes a copy of a standby's data, on a disk that loses power during the promotion.
 struct Promotion<'a> {
     disk: &'a Disk,
-    /// Three folders: the data of the stopped standby, and the bodies of each region. For each folder, the
-    /// first path is the saved original, and the second path is where the test uses a copy of it.
+    /// One pair of paths for each of three folders: the stopped standby's data folder, and the body folders
+    /// of the two regions. Each pair holds the saved original, and the path to which the test copies it.
     originals: [(PathBuf, PathBuf); 3],
     node: TestServer,
 }

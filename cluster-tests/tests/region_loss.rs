@@ -93,8 +93,8 @@ pub(crate) fn stated_lag(standby: &TestServer) -> Option<Duration> {
 fn drill(standby: &TestServer, primary: &TestServer) -> u64 {
     let authority = primary.authority().to_str().expect("a path");
     let arguments = ["region", "drill", "--json", "--authority", authority];
-    // Both host names resolve to the primary region, but the region's certificate is valid for only one of
-    // the names. So the drill reports one problem.
+    // The drill checks two host names. Both resolve to the primary region, but the region's certificate is
+    // valid for only one of the names. So the drill reports one problem.
     let report = run(&mut standby.command(&arguments)).failed().stdout;
     let report: Value = serde_json::from_str(&report).expect("JSON");
     let findings = report["findings"].as_array().expect("a list");

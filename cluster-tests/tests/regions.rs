@@ -45,8 +45,8 @@ pub(crate) fn status(node: &TestServer) -> Value {
     serde_json::from_str(&node.cli(&["region", "status", "--json"]).stdout).expect("JSON")
 }
 
-/// Returns how many messages a backup node holds. Asks the monitoring port, which is open even without the
-/// primary region.
+/// Returns how many messages a backup node holds. Asks the node's monitoring port, which stays open while the
+/// primary region is unavailable.
 pub(crate) fn held(backup: &TestServer) -> Option<u64> {
     let (_, page) = backup.get(Service::Monitoring, "/metrics")?;
     let line = page.lines().find_map(|line| line.strip_prefix("sterna_held_messages "))?;

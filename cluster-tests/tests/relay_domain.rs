@@ -1,5 +1,5 @@
-//! A domain with its mailboxes on another server, here Postfix. Mail waits in the queue for that server, and
-//! no report goes to the sender.
+//! Tests a domain that has its mailboxes on another server, here Postfix. Mail waits in the queue until that
+//! server accepts it. The sender gets no delivery report.
 
 use std::net::Ipv4Addr;
 

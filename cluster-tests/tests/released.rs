@@ -46,8 +46,8 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
         assert_eq!(state(&server), expected, "{} of {}", engine, version.display());
         let queue = server.cli(&["queue", "list", "--json"]).stdout;
         assert_eq!(queue.matches("\"sender\"").count(), 1, "{queue}");
-        // This check also fails if the current version cannot read an older version's deletion marks on
-        // objects.
+        // Older versions have marked some objects for deletion. `bodies verify` also fails if the current
+        // version cannot read these marks.
         server.cli(&["bodies", "verify", "--read"]);
         server.terminate();
         assert!(server.wait().success());

@@ -73,7 +73,7 @@ fn certificates_of_remote_hosts_count_where_policies_require_them() {
         return; // Only root can start Postfix and Exim.
     }
     let (authority, folder) = (Authority::default(), tempfile::tempdir().expect("a temporary folder"));
-    // Exim reads the files as a user of its own.
+    // Exim runs as a different user, which must be able to read the files.
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
     let (port, policy_address) = (free_port(), loopback_address());
     let (mut records, mut hosts, mut policy_hosts) = (String::new(), Vec::new(), Vec::new());

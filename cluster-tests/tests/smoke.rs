@@ -67,7 +67,8 @@ fn smtp_banner_shows_host_name_without_version() {
 fn recipients_are_accepted_or_rejected_individually() {
     let server = TestServer::start(&["ann", "postmaster"]);
     let mut wire = mail::greet(&server);
-    // The server accepts a bare `<postmaster>` in any letter case (RFC 5321 §4.5.1), and the null sender.
+    // The server accepts the null sender. It also accepts the recipient `<postmaster>` without a domain, in
+    // any letter case (RFC 5321 §4.5.1).
     wire.ask("MAIL FROM:<>", "250");
     wire.ask("RCPT TO:<PostMaster>", "250");
     wire.ask("RCPT TO:<postmaster@example.test>", "250");

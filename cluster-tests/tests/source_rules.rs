@@ -1,5 +1,6 @@
-//! Rules for the source tree that no compiler checks: module documentation, no logic in `mod.rs`,
-//! dependencies between the layers, and complete lists of limits and of wall-clock readers.
+//! Rules for the source tree that no compiler checks. They cover module documentation, logic in `mod.rs`, and
+//! dependencies between the layers. Two lists must also be complete: the limits in `docs/limits.md`, and the
+//! files that read the wall clock.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -108,8 +109,8 @@ fn todo_comments_name_their_issue() {
     }));
 }
 
-/// Files that read the wall clock, and why. Stored data expires by the store's own clock
-/// (`docs/decisions/0014`).
+/// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
+/// data must depend on the store's own clock, not on the wall clock (`docs/decisions/0014`).
 const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/types/time.rs", "defines `Timestamp::now`"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),

@@ -76,7 +76,7 @@ struct State {
 }
 
 impl S3Faults {
-    /// Applies the fault to the next request of this kind that has no planned fault yet.
+    /// Queues a fault for requests of this kind. Each such request takes the next fault from the queue.
     pub fn next(&self, kind: RequestKind, fault: Fault) {
         self.state.lock().next.push_back((kind, fault));
     }

@@ -11,8 +11,7 @@ use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, addre
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
 
-/// Start of a TLS record that announces a ClientHello of 512 octets, and contains only the first few of these
-/// octets.
+/// A truncated TLS record. Its header announces a ClientHello of 512 octets, but only a few octets follow.
 const HALF_A_HELLO: &[u8] = &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
 
 /// The clients send octets so often that no idle timeout expires. The server must close their connections

@@ -21,8 +21,8 @@ fn connection_flood_leaves_descriptors_for_stores() {
     crowd.join(server.port(Service::Mx), (500, 0..10), true, &[]);
     let served = crowd.greeted_with("* OK") + crowd.greeted_with("220");
     let refused = crowd.greeted_with("* BYE [UNAVAILABLE]") + crowd.greeted_with("421 4.3.2");
-    // The number of greetings can exceed the connection limit. This is because a new connection evicts an
-    // idle connection of a source that has more connections.
+    // More clients can be greeted than the connection limit allows at once. At the limit, the server makes
+    // room for a new client by evicting an idle connection from a source that has more connections open.
     assert!(served >= 298 && served + refused == 1000, "{served} served, {refused} refused");
     assert!(process.descriptors() < 600);
     // The open connections exceed the server's initial soft limit of 200 descriptors, and mail can still be

@@ -11,11 +11,11 @@ use sterna_cluster_tests::server::{PASSWORD, Service, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 
-/// Attempts per thread. Most attempts hit a lockout or repeat a password that is known to be wrong. Any such
-/// attack reaches that state after a few minutes.
+/// Attempts per thread. Most attempts hit a lockout or repeat a password that is known to be wrong. This is
+/// realistic: after a few minutes, the same is true of any guessing attack at full speed.
 const TRIES_OF_A_THREAD: usize = 2_500;
 const THREADS: usize = 8;
-/// Accounts that log in meanwhile.
+/// Accounts that log in during the attack.
 const ACCOUNTS: [&str; 5] = ["ann", "cyd", "dan", "eve", "fay"];
 
 /// Tries a wrong password over one protocol. Returns whether the connection remains open.

@@ -256,8 +256,7 @@ fn forbidden_octets_are_rejected() {
 #[test]
 fn incomplete_tls_handshakes_do_not_block_others() {
     let server = server();
-    // Start of a TLS record that announces a ClientHello of 512 octets, and contains only the first few of
-    // these octets.
+    // A truncated TLS record. Its header announces a ClientHello of 512 octets, but only a few octets follow.
     let half = [0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
     let held: Vec<LineClient> = [Service::Submissions, Service::Imaps, Service::Pop3s]
         .into_iter()

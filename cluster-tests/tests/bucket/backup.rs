@@ -65,8 +65,8 @@ fn expunge_and_rewrite(server: &mut TestServer, s3: &S3Server, uids: Range<usize
     server.run();
     let is_rewritten = || (!segments(s3).is_subset(&before)).then_some(());
     wait_within(COLLECTED_WITHIN, "a rewritten segment", is_rewritten);
-    // The server finishes the current garbage collection run before it stops. That run first rewrites
-    // segments, and deletes objects as its last step.
+    // A garbage collection run first rewrites segments, and deletes objects as its last step. The server
+    // finishes the current run before it stops, so the deletions are done once it has stopped.
     stop(server);
 }
 

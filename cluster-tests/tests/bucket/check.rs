@@ -1,4 +1,4 @@
-//! Tests the bucket check, which determines the cluster that owns a bucket and the bucket's features. The
+//! Tests the bucket check, which finds out which cluster owns a bucket and which features the bucket has. The
 //! check runs at startup and again later. Its errors must name the cause.
 
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! A cluster of three accepts mail at full rate while its bucket is unavailable, even though the leader is
-//! killed and restarted during the outage. In the end everything is packed, and each message exists once.
+//! killed and restarted during the outage. After the outage all message bodies are packed into the bucket,
+//! and each message exists exactly once.
 
 use std::collections::BTreeSet;
 use std::thread;

@@ -1,4 +1,5 @@
-//! Bucket outage: mail is accepted, reads fail fast, and afterwards everything is packed once.
+//! During a bucket outage, mail is still accepted and reads from the bucket fail fast. After the outage, each
+//! body is packed into the bucket exactly once.
 
 use std::time::{Duration, Instant};
 
@@ -61,8 +62,8 @@ async fn bodies_staged_during_outage_are_packed_once() {
     fixture.server.plan().set_away(false);
     let before = fixture.server.plan().asked(RequestKind::Put);
     assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, 51);
-    // Expect one PUT for the segment, one for the domain's key, and one for the long body unless that body is
-    // uploaded in parts.
+    // Expect at most three PUTs: for the segment, for the domain's key, and for the long body. The long body
+    // needs no PUT if it is uploaded in parts.
     assert!(fixture.server.plan().asked(RequestKind::Put) - before <= 3);
     assert_eq!(fixture.bodies.pack_backlog().await.expect("counts").bodies, 0);
     let reopened = fixture.reopened(settings()).await;

@@ -82,7 +82,7 @@ fn killed_node_leaves_its_delivery_to_another() {
     sink.wait_for(2);
     print_uncaptured(&format!("delivered by another node {:.1?} after the kill", killed.elapsed()));
     wait_for("an empty queue", || mail::queue(&cluster.nodes[1]).is_empty().then_some(()));
-    // Only the message whose 250 was lost has arrived twice.
+    // Only one message has arrived twice: the message for which the sender never got the final 250 reply.
     let messages = sink.messages();
     let count = |subject: &str| messages.iter().filter(|message| message.contains(subject)).count();
     assert_eq!(["Subject: once", "Subject: 250 lost", "Subject: 250 sent"].map(count), [1, 1, 0]);

@@ -28,7 +28,8 @@ fn join_token_admits_only_one_node() {
     assert!(told.contains("belongs to node 4"), "{told}");
     cluster.nodes[2].run();
     cluster.nodes[0].cli(&["cluster", "add", "4"]);
-    // The token admits no other node. A machine that was started too early can still join.
+    // The token is used up, so it admits no other node. Running `serve` on a machine before it has joined
+    // fails, but does not prevent the machine from joining later.
     let late = node(&Options { settings: "[bodies]\nfolder = \"/nowhere\"\n".into(), ..Options::default() });
     let told = refused(&late, &["serve"]);
     assert!(told.contains("not a node of a cluster yet"), "{told}");

@@ -49,8 +49,8 @@ fn nodes_given_up_by_recovery_do_not_serve() {
     deliver(&cluster.nodes[0], "ann", "alone");
 }
 
-/// Each start writes a higher generation number to three places. The test kills the node after each of these
-/// writes.
+/// At each start a node writes a higher generation number to three places: the folders of the groups `config`
+/// and `mail`, and the cluster's shared folder. The test kills the node after each of these writes.
 #[test]
 fn voter_killed_while_starting_votes_again() {
     let mut cluster = TestCluster::start(&["ann"]);
@@ -105,7 +105,8 @@ fn old_copy_gets_no_vote_without_quorum() {
 fn cluster_of_old_copies_waits_for_recovery() {
     let mut cluster = TestCluster::start(&["ann"]);
     deliver(&cluster.nodes[0], "ann", "before");
-    // Only a majority is sure to have the message. Wait until the node that will recover the cluster has it.
+    // A delivery guarantees only that a majority of the nodes have the message. So wait until it has also
+    // reached the node that will recover the cluster.
     assert_has(&cluster.nodes[1], "ann", &["before".into()]);
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     let copies = cluster.nodes.each_ref().map(DataCopy::of);

@@ -10,7 +10,7 @@ use sterna_cluster_tests::test_env::print_uncaptured;
 /// its disk. The number is also enough for a cluster of three nodes with one disk each.
 const DISKS: usize = 3;
 
-/// Returns the path of the crash writer.
+/// Returns the path of the crash writer, the program that the tests run on the faulty disks.
 pub(crate) fn victim() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_power-loss-victim"))
 }

@@ -1,7 +1,7 @@
-//! Every disk action of a fixed workload fails once: the disk is full, returns an error, or writes only half
-//! of the data. The program continues, or it aborts. In some trials the power is cut afterwards. Everything
-//! that was acknowledged must exist, with matching counters. See `sterna_cluster_tests::faulty_disk` and the
-//! crash writer.
+//! A test program, the crash writer, runs a fixed workload on a faulty disk. Each trial injects a fault at a
+//! different disk action: the disk is full, returns an error, or writes only half of the data. The program
+//! may continue or abort. In some trials the power is cut afterwards. Everything that was acknowledged must
+//! still exist, with matching counters. See `sterna_cluster_tests::faulty_disk`.
 //!
 //! The program retries what failed until it succeeds, so completing the work shows that it has recovered
 //! without a restart.

@@ -2,9 +2,10 @@
 //! (`sterna_cluster_tests::faulty_disk`). The stores must open every time. They must contain everything
 //! that was acknowledged, and no partial commit.
 //!
-//! A seed determines several runs on one data folder. `STERNA_POWER_LOSS_SEEDS` sets the number of seeds, and
-//! `STERNA_POWER_LOSS_FIRST` sets the first seed; a failure prints the settings that repeat it. The program's
-//! threads run in no fixed order, so reproducing a failure may take several runs of its seed.
+//! For each random seed, a test program (the crash writer) runs several times on the same data folder.
+//! `STERNA_POWER_LOSS_SEEDS` sets the number of seeds, and `STERNA_POWER_LOSS_FIRST` sets the first seed. A
+//! failure prints the settings that repeat it. The program's threads run in no fixed order, so reproducing a
+//! failure may take several attempts with its seed.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,7 +23,7 @@ use super::disks::{disks, on_each, victim};
 const SEEDS: u64 = 120;
 /// Number of interrupted runs for each seed. After them the folder is opened once more.
 const LIVES: u64 = 4;
-/// One in this many seeds uses a mail store with bodies; the others use bare keys.
+/// One in this many seeds uses a mail store with bodies. The other seeds use only the key-value store.
 const MAIL_EVERY: u64 = 4;
 
 /// One data folder, and the data that it must contain after each run.

@@ -22,8 +22,8 @@ pub(super) struct Appender<'w> {
     client: usize,
     place: Mailbox,
     random: StdRng,
-    // Name of the message that is not acknowledged yet. Each attempt increments the attempt number in this
-    // name.
+    // Name of the message that is not acknowledged yet. The name includes an attempt number, which each
+    // attempt increments.
     name: Name,
     since: Instant,
 }

@@ -1,4 +1,5 @@
-//! The final check: compares the mail that exists at the end of a test with the ledger.
+//! The final check. Compares the mail that exists at the end of a test with the ledger, which records what
+//! the clients sent and what the servers acknowledged.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io;
@@ -94,8 +95,8 @@ pub(super) fn mailboxes(world: &SharedState, at: usize) -> HashMap<Mailbox, Foun
     all
 }
 
-/// Checks that the message of every attempt is where it must be and nowhere else. Checks the editors'
-/// messages in the same way.
+/// Checks that the message of every delivery attempt is in the expected mailboxes and nowhere else. Does the
+/// same for the messages of the editors, the clients that change mailboxes by IMAP.
 pub(super) fn attempts(
     ledger: &Ledger,
     found: &HashMap<Mailbox, Found>,

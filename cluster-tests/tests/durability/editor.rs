@@ -20,9 +20,9 @@ use super::shared::{Line, RetryMode, SharedState};
 const MOST: usize = 40;
 /// Maximum number of messages that one command names.
 const NAMED: usize = 8;
-/// Number of messages that the bulk editor copies at once. Each message has `BULK_ADDRESSES` addresses. The
-/// metadata of these messages is too large for one transaction, so the server stores them in parts. No client
-/// may see a partial copy.
+/// One editor, the bulk editor, copies its whole INBOX at once. This is the number of messages in that INBOX.
+/// Each message has `BULK_ADDRESSES` addresses, so their metadata is too large for one transaction and the
+/// server stores the copies in parts. No client may see a partial copy.
 const BULK: usize = 100;
 const BULK_ADDRESSES: usize = 1000;
 

@@ -104,8 +104,8 @@ impl Fault {
     }
 }
 
-/// Returns an endless sequence of faults: all these kinds in random order, again and again. The long pause
-/// occurs only once, and power losses occur only if faulty disks are mounted.
+/// Returns an endless sequence of faults that repeats these kinds in random order. There are two exceptions:
+/// `LeaderPausedForAMinute` occurs only once, and power losses occur only if faulty disks are mounted.
 pub(super) fn without_end(
     mut round: Vec<Fault>,
     mut random: StdRng,

@@ -210,7 +210,8 @@ impl<'l, 'w> Imap<'l, 'w> {
     }
 }
 
-/// Parses a FETCH response with a UID and a literal. Other FETCH responses report changes by other clients.
+/// Parses a FETCH response that has a UID and a literal. Returns `None` for other FETCH responses, which only
+/// report changes by other clients.
 fn fetched(response: &Response) -> Option<Fetched> {
     let text = response.text.strip_prefix("* ")?;
     let (_, items) = text.split_once(" FETCH (")?;

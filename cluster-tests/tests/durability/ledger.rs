@@ -1,5 +1,5 @@
-//! Records what the server has acknowledged to clients, and what they have seen. Each new observation is
-//! checked against all earlier ones.
+//! The ledger records what the server has acknowledged to clients, and what the clients have seen. Each new
+//! observation is checked against all earlier observations.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;

@@ -34,8 +34,9 @@ pub(super) enum Mode {
 }
 
 impl Operation {
-    /// Applies the command to `before`. Returns the new state without any added messages, the index of the
-    /// mailbox that gets the added messages, and the added messages in UID order.
+    /// Applies the command to `before`. Messages that the command adds to a mailbox are returned separately,
+    /// because their UIDs are not known yet. Returns the new state without these messages, the index of the
+    /// mailbox that gets them, and the messages themselves in UID order.
     pub(super) fn apply(&self, before: &State) -> (State, usize, Vec<Own>) {
         let mut state = before.clone();
         let picked = |at: usize, uids: &[u32]| uids.iter().map(|uid| before[at][uid].clone()).collect();

@@ -1,4 +1,5 @@
-//! Old copies of a node's data folder are put back under SMTP and IMAP load: no acknowledged message is lost.
+//! Replaces a node's data folder with an old copy while the cluster is under SMTP and IMAP load. No
+//! acknowledged message may be lost.
 
 use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::TestCluster;

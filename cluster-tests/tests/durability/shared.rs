@@ -1,5 +1,5 @@
 //! State shared by all clients: the servers, the current fault, the longest waits during faults, and the
-//! number of steps that all clients have made.
+//! number of steps that all clients have made. A step is one write or one read of a line by a client.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ use super::ledger::Ledger;
 /// Faults of the servers.
 #[derive(Debug, Default)]
 struct State {
-    /// The current fault. While there is no fault, clients expect a response to every command.
+    /// The current fault, if any. While there is no fault, clients expect a response to every command.
     ongoing: Option<&'static str>,
     /// The last fault, and when it ended.
     last: Option<(&'static str, Instant)>,
@@ -121,8 +121,8 @@ impl SharedState {
         self.steps.load(Ordering::SeqCst)
     }
 
-    /// Waits until the clients have made `count` more steps. Returns while the last of these steps is still
-    /// in progress.
+    /// Waits until the clients have begun `count` more steps. The last of these steps may still be in
+    /// progress when this method returns.
     pub(super) fn after_steps(&self, count: u64) {
         let due = self.steps() + count;
         self.due.store(due, Ordering::SeqCst);

@@ -99,8 +99,8 @@ fn unreferenced_object(node: &TestServer, bodies: &Path) -> PathBuf {
     objects().difference(&before).next().expect("a long message has its own object").clone()
 }
 
-/// The first release deletes an object an hour after its last reference is gone (in this test, after a
-/// minute). The current release keeps it for 30 days.
+/// The first release deletes an object an hour after its last reference is gone. This test shortens the hour
+/// to a minute. The current release keeps such an object for 30 days.
 #[test]
 fn first_release_keeps_objects_for_upgraded_node() {
     let Some(old) = binary::first_release() else { return };

@@ -1,4 +1,5 @@
-//! After login, a connection counts towards the limit of its account instead of the limit of its address.
+//! After login, a connection counts towards the connection limit of its account instead of the limit of the
+//! client's IP address.
 
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
@@ -19,8 +20,8 @@ fn connections_count_for_account_after_login() {
         wire.expect(answer);
         wire
     };
-    // A hundred connections count towards the account's limit. Four more count towards the address's limit of
-    // five.
+    // The first hundred connections use up the account's limit. The next four therefore keep counting towards
+    // the IP address's limit of five.
     let _of_ann: Vec<_> = (0..104).map(|_| log_in("ann", "a OK")).collect();
     assert!(log_in("ann", "a NO [LIMIT]").until_closed().starts_with("* BYE"));
     let mut of_bob = wait_for("the refused connection to end", || {

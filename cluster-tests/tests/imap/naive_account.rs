@@ -99,7 +99,7 @@ impl Change {
         }
     }
 
-    /// Applies a STORE; other commands change nothing.
+    /// Changes the flags of `messages` if the command is a STORE. Does nothing for other commands.
     pub(super) fn apply_flags(&self, messages: &mut Messages) {
         let Self::Store { uids, sign, flags, .. } = self else { return };
         for (_, message) in messages.iter_mut().filter(|(uid, _)| uids.contains(uid)) {

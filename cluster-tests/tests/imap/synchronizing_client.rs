@@ -92,7 +92,8 @@ impl SynchronizingClient {
 
     /// Reads the responses to a change.
     pub(super) fn finish_change(&mut self, change: &Change) {
-        // After a silent STORE the server reports only flags that differ from what the client expects.
+        // After a silent STORE the server reports only flags that differ from what the client expects. So the
+        // client must apply its own change to its copy.
         change.apply_flags(&mut self.messages);
         self.finish();
     }

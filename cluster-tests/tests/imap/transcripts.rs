@@ -1,10 +1,14 @@
 //! Plays the transcripts of the package `node` against the real binary: first on one node, then on three
 //! nodes. With three nodes, each connection of a file goes to a different node.
 //!
-//! All files share the servers, and each file gets its own account for ann. A file that names users gets its
-//! own domain instead. The name of that domain has the same length as `example.org`, so that literals keep
-//! their size. Files with `@raw` share one account for ann, because they change no mail. Files with `@limit`
-//! or `@notice` are skipped, because no setting of the real binary can produce their values.
+//! All files run against the same servers. By default each file gets a separate account for the user ann. The
+//! exceptions are:
+//!
+//! - A file that names users gets its own domain. The name of that domain has the same length as
+//!   `example.org`, so that literals keep their size.
+//! - Files with `@raw` share one account for ann, because they change no mail.
+//! - Files with `@limit` or `@notice` are skipped, because no setting of the real binary can produce their
+//!   values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -132,8 +136,8 @@ struct Player<'t> {
     suffix: String,
     transcript: &'t Transcript,
     connections: BTreeMap<u32, LineClient>,
-    /// In a cluster, a second connection for each connection of the file. This observer uses the same user
-    /// and node as that connection, and examines the same mailbox.
+    /// In a cluster, each connection of the file has an observer: a second connection that has the same user
+    /// and node, and examines the same mailbox. See `catch_up`.
     observers: BTreeMap<u32, LineClient>,
 }
 

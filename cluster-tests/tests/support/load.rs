@@ -15,7 +15,8 @@ use super::mail::{self, send_text};
 /// Pause between two messages.
 const PACE: Duration = Duration::from_millis(100);
 
-/// Sends messages through Postfix until it is stopped. It runs on the virtual host on which it was started.
+/// A load generator that sends messages through Postfix until [`Self::stop`] is called. The generator runs on
+/// the virtual host on which it was started.
 pub(crate) struct Load {
     is_stopped: Arc<AtomicBool>,
     /// When Postfix accepted each message.

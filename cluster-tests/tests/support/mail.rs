@@ -62,7 +62,8 @@ pub(crate) fn deliver(server: &TestServer, account: &str, subject: &str) {
     wire.ask("QUIT", "221");
 }
 
-/// Sends one message to an MX as another mail server does. Returns its queue id, or the reply that refused it.
+/// Sends one message to an MX as another mail server does. Returns the message's queue id, or the reply that
+/// refused the message.
 pub(crate) fn send_text(port: u16, recipient: &str, subject: &str, text: &str) -> Result<String, String> {
     let mut wire = LineClient::try_connect(port).map_err(|error| error.to_string())?;
     let steps = [

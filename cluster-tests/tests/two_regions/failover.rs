@@ -33,9 +33,9 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     if fault.holds_mail {
         wait_within(2 * TIMEOUT, "held mail", || (world.north.held() >= MESSAGES as u64 / 2).then_some(()));
     }
-    // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. The wait for held
-    // mail can be much shorter: if the sender is still connected to the backup region, mail is held there
-    // within a second.
+    // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. Waiting only
+    // until the backup region holds mail would not be long enough: if the sender is still connected to the
+    // backup region, that takes less than a second.
     load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
@@ -67,8 +67,8 @@ fn lost_region_is_replaced_without_loss() {
         survive(&world, &load, fault, &mut program);
     }
 
-    // Held messages were sent long ago, but have only just reached the primary region. The standby's lag
-    // counts from that arrival.
+    // Messages that the backup region was holding were sent long ago, but have only just reached the primary
+    // region. The standby's lag counts from that arrival, so wait until its copies are newer than that.
     let arrived = Instant::now();
     let is_complete = |lag: &Duration| *lag <= RPO && *lag + Duration::from_secs(2) < arrived.elapsed();
     let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(is_complete));

@@ -1,4 +1,5 @@
-//! Both regions, the other mail server and the name server, and the links between them.
+//! The test installation: two regions, an outside mail server (Postfix) that sends mail to them, a name
+//! server, and the network links between all of these.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,7 +30,7 @@ pub(super) struct Installation {
     /// The backup region. Its first node is the standby.
     pub(super) north: Region,
     pub(super) north_bucket: Bucket,
-    /// The host of the other mail server, the name server and the users.
+    /// The host that runs the outside mail server, the name server and the users' mail programs.
     pub(super) outside: Host,
     pub(super) postfix: RelayHost,
     _name_server: Knot,
@@ -127,7 +128,7 @@ impl Installation {
         self.cut_off(std::slice::from_ref(host));
     }
 
-    /// Cuts only the link between the region `south` and the other mail server. That server then sends
+    /// Cuts only the link between the region `south` and the outside mail server. That server then sends
     /// everything to the backup region.
     pub(super) fn hide_south(&self) {
         self.router.set(std::slice::from_ref(&self.outside), &self.south.hosts, Link::CUT);
