@@ -1,12 +1,17 @@
 //! Runs the transcripts in `tests/transcripts/pop3` against the session alone.
 //!
-//! Lines of a transcript: `#` is a comment. `@connection plain|tls|trusted|no-tls` sets the kind of
-//! connection, `@maildrop` the UIDVALIDITY. `@message` adds a message with this UID and the text of the `M:`
-//! lines that follow. `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins, and
-//! `@removal ok|fails` sets the result of the removal at QUIT. `@fill` appends this many `x` to the next
-//! line. `C:` is what the client sends, with Rust's escapes; `S:` is exactly what the server must send.
-//! `S: <TLS>` is the handshake, `S: <close>` the end of the connection. `@gone` removes the message with this
-//! UID, as another client would.
+//! Lines of a transcript:
+//! - `#` begins a comment.
+//! - `C:` is what the client sends, with Rust's escapes.
+//! - `S:` is exactly what the server must send. `S: <TLS>` stands for the TLS handshake, and `S: <close>` for
+//!   the end of the connection.
+//! - `@connection plain|tls|trusted|no-tls` sets the kind of connection.
+//! - `@maildrop N` sets the UIDVALIDITY.
+//! - `@message UID` adds a message with the text of the `M:` lines that follow.
+//! - `@gone UID` removes a message, as another client would.
+//! - `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins.
+//! - `@removal ok|fails` sets the result of removing the deleted messages at QUIT.
+//! - `@fill N` appends the letter `x` N times to the next line.
 
 use std::collections::VecDeque;
 use std::fs;

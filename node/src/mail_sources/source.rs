@@ -13,7 +13,7 @@ pub(crate) struct SourceFolder {
     pub(crate) special_use: Option<String>,
     /// Whether the folder is subscribed. `None` if the source has no subscriptions.
     pub(crate) subscribed: Option<bool>,
-    /// Whether the name is only a subscription, which cannot contain messages.
+    /// Whether this entry is only a subscribed name. Such an entry cannot contain messages.
     pub(crate) name_only: bool,
 }
 
@@ -52,8 +52,8 @@ pub(crate) struct Unreadable {
     pub(crate) reason: String,
 }
 
-/// A source of mail. If a method returns an error, the import ends. An error in the result for a single
-/// message does not end the import.
+/// A source of mail. If a method call fails as a whole, the import ends. If [`Self::read`] only reports
+/// single messages as [`Unreadable`], the import continues.
 #[async_trait(?Send)]
 pub(crate) trait MailSource {
     /// Returns all folders.

@@ -38,8 +38,8 @@ pub(super) fn describe() {
     }
 }
 
-/// Updates the metrics periodically and never returns. Logs a warning each day while mail has been held for a
-/// long time.
+/// Updates the metrics periodically and never returns. Logs a daily warning if mail has been held for a long
+/// time.
 pub(crate) async fn watch(mx: BackupMx, directory: Directory, standby: Option<Arc<Standby>>) {
     let (began, mut warned) = (Instant::now(), None);
     loop {

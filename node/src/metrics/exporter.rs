@@ -21,8 +21,8 @@ pub struct MetricsExporter {
 }
 
 impl MetricsExporter {
-    /// Installs the recorder of this process, once. Call this before the stores open, because the stores
-    /// create their counters when they open.
+    /// Installs the global recorder of the `metrics` crate. Call this once, before the stores open, because
+    /// the stores create their counters when they open.
     pub fn install(health: Readiness) -> anyhow::Result<Self> {
         let builder = PrometheusBuilder::new().set_buckets(&sterna_storage::metrics::DURATION_BUCKETS)?;
         let recorder = builder.build_recorder();
@@ -58,7 +58,8 @@ impl MetricsExporter {
     }
 }
 
-/// Describes all metrics to the recorder. Also creates the metrics whose value may stay at zero.
+/// Registers the descriptions of all metrics. Also creates the metrics that may never be updated, so that the
+/// page shows them as zero.
 /// `docs/reference/metrics.md` is generated from these descriptions.
 pub fn describe() {
     sterna_storage::metrics::describe();

@@ -1,8 +1,8 @@
 //! `sterna migrate`: moves an installation to another metadata engine, or moves its bodies to another
 //! location. No server may run on the installation during the migration.
 //!
-//! Reading order: `body_storage` (where bodies are stored), `installation` (opens what a configuration
-//! names), `run` (the migration), `from_backup` (`sterna backup restore --all`).
+//! Reading order: `body_storage` (where bodies are stored), `installation` (opens the metadata of an
+//! installation), `run` (the migration), `from_backup` (`sterna backup restore --all`).
 
 mod body_storage;
 mod from_backup;

@@ -60,8 +60,8 @@ pub struct Migration<'a> {
     pub old: &'a Config,
     /// Configuration of the new installation.
     pub new: &'a Config,
-    /// Path of the new configuration file. It is shown in the error if a server is started on the old
-    /// installation.
+    /// Path of the new configuration file. If a server is later started on the old installation, its error
+    /// message shows this path.
     pub new_file: String,
     /// Whether to copy only what can be copied while the old servers are running.
     pub precopy: bool,
@@ -180,7 +180,8 @@ impl MigrationRun<'_> {
         source: &InstallationDatabases,
         is_new: bool,
     ) -> anyhow::Result<MigrationResult> {
-        // From here on no server writes to the old installation; if one does, `retire_source` fails.
+        // From here on, no server may write to the old installation. If a server writes to it anyway,
+        // `retire_source` fails.
         let seen = self.check_no_servers().await?;
         let objects = self.relocate(Some(source), is_new).await?;
         let pass = self.sync_metadata().await?;
@@ -236,8 +237,9 @@ impl MigrationRun<'_> {
         Ok(Some(here))
     }
 
-    /// Returns the heartbeats of the old installation's servers. Fails if a heartbeat changes during a short
-    /// wait. Only FoundationDB needs the wait: with the other engines, this process has locked the data.
+    /// Checks that no server is running on the old installation, and returns the servers' stored heartbeats.
+    /// Fails if a heartbeat changes during a short wait. Only FoundationDB needs the wait: with the other
+    /// engines, this process has locked the data.
     async fn check_no_servers(&self) -> anyhow::Result<BTreeMap<Bytes, Bytes>> {
         let seen = self.mover.heartbeats().await.map_err(into_anyhow)?;
         if self.journey.old.metadata.engine != MetadataEngine::FoundationDb || seen.is_empty() {

@@ -178,7 +178,8 @@ impl Driver {
     }
 
     /// Waits for input without holding a buffer; returns whether the session continues. At the deadline the
-    /// session ends without a reply (RFC 1939 §3), even if the client sends commands without pause.
+    /// session ends without a reply (RFC 1939 §3). The deadline takes priority over waiting input, so a
+    /// client cannot avoid the login timeout by sending commands without pause.
     async fn receive(&mut self) -> io::Result<bool> {
         if Instant::now() >= self.deadline {
             return Err(io::ErrorKind::TimedOut.into());
@@ -202,7 +203,7 @@ impl Driver {
                 self.flush().await?;
                 Ok(false)
             }
-            // The account is checked before the next wait.
+            // The directory has changed. `is_revoked` checks the account before the next wait.
             () = changed(changes) => Ok(true),
         }
     }

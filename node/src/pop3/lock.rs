@@ -40,7 +40,8 @@ struct LocalLock {
 }
 
 impl MaildropLocks {
-    /// Creates the locks of this process. `holder` identifies the process's heartbeat.
+    /// Creates the locks of this process. `holder` identifies the process and its heartbeat. A lock in the
+    /// store is valid only while its holder has a heartbeat.
     pub fn new(store: MailStore, holder: Incarnation, drain: Drain) -> Self {
         Self(Arc::new(Inner { held: Mutex::default(), store, holder, drain }))
     }

@@ -79,7 +79,7 @@ impl Maildrop {
         Some((u32::try_from(position + 1).ok()?, &self.entries[position]))
     }
 
-    /// Formats the unique-id for UIDL (RFC 1939 §7): UIDVALIDITY and UID, neither of which is ever reused.
+    /// Formats the unique-id for UIDL (RFC 1939 §7) from UIDVALIDITY and UID. This pair is never reused.
     pub fn unique_id(&self, entry: &Entry) -> impl std::fmt::Display + use<> {
         let (uid_validity, uid) = (self.uid_validity, entry.uid);
         std::fmt::from_fn(move |f| write!(f, "{uid_validity}.{uid}"))

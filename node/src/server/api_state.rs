@@ -80,8 +80,8 @@ fn doctor(config: &Config, runtime: &NodeContext) -> Arc<Doctor> {
     Doctor::new(DoctorStore::new(runtime.stores.mail_db.clone()), settings, node, is_alone)
 }
 
-/// Starts the daily checks, which use the state of the admin API. In a backup region the checks do not run,
-/// because the primary region runs them.
+/// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
+/// region the checks do not run, because the primary region runs them.
 pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<ApiState>) {
     if admin.region.backup.is_some() {
         return;

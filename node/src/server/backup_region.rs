@@ -1,6 +1,7 @@
-//! The parts of a node in a backup region that work without the primary region: the holding store, port 25,
-//! and the hand-over of held mail. The node's other stores need the primary region. The parts in this module
-//! start before those stores open, and stop after they close.
+//! Runs the backup MX on a node in a backup region. It accepts mail on port 25, keeps the mail in a local
+//! holding store, and later hands it over to the primary region. It keeps running while the primary region is
+//! unavailable. The node's other stores need the primary region, so the backup MX starts before those stores
+//! open, and stops after they close.
 
 use std::sync::Arc;
 
@@ -59,7 +60,8 @@ impl BackupRegion {
     pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let has_region = cluster.site().region.is_some();
-        // Until the Raft group `config` is readable, the node cannot know whether it is a voter.
+        // `is_backup` depends on whether this node is a voter, which is unknown until the Raft group `config`
+        // is readable.
         if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
             return Ok(None);
         }
@@ -79,7 +81,7 @@ impl BackupRegion {
         let judge = listeners::judge(config, directory.clone())?;
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
-        // Observations for reports are not recorded here, because they are stored in the primary region.
+        // No data for reports is recorded here, because the store for such data is in the primary region.
         let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
         let milters = Milters::new(&config.filters.milter);
         let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };

@@ -1,6 +1,6 @@
 //! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases,
-//! old results of operations, and old entries of the message trace and the audit log. Also encrypts what
-//! earlier releases stored in plaintext.
+//! old results of idempotent operations, and old entries of the message trace and the audit log. Also
+//! encrypts what earlier releases stored in plaintext.
 
 use sterna_storage::counters::SharedCounters;
 use sterna_storage::observations::ObservationStore;

@@ -35,7 +35,8 @@ pub struct SessionResources {
 pub struct NodeContext {
     /// The open stores of this node.
     pub stores: Stores,
-    /// Accepts messages. A node has only one `Deliverer`, because it hands new queue entries to the worker.
+    /// Accepts messages. A node has only one `Deliverer`, because the `Deliverer` passes new queue entries
+    /// directly to the node's queue worker.
     pub deliverer: Deliverer,
     /// Checks logins.
     pub authenticator: Authenticator,

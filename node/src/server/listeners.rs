@@ -78,7 +78,7 @@ impl BoundListener {
     }
 }
 
-/// Binds all ports that are not open yet. If any of these ports cannot be bound, none of them is served.
+/// Binds all ports that are not open yet, without serving them. Fails if any of these ports cannot be bound.
 pub(super) fn bind(
     config: &Config,
     runtime: &NodeContext,

@@ -40,8 +40,8 @@ pub(crate) fn connection_limit(config: &Config) -> usize {
 /// Returns how many descriptors are left for clients after reserving some for the stores, outbound deliveries
 /// and the admin API.
 fn left_for_connections(allowed: usize, outbound: usize) -> usize {
-    // If the limit is very low, only half of the descriptors are reserved, so that both the stores and the
-    // clients keep working.
+    // At most half of the descriptors are reserved, so that some remain for clients even if the limit is very
+    // low.
     let reserved = DESCRIPTORS_RESERVED.saturating_add(outbound).min(allowed / 2);
     allowed - reserved
 }

@@ -54,7 +54,7 @@ impl Default for Phase {
 pub struct ClusterHealth {
     /// Whether the node was removed from its cluster.
     pub is_removed: bool,
-    /// Why this node's data is incomplete, if it was found to be an old copy.
+    /// Set if this node's data was found to be an outdated copy. The text says why the data is incomplete.
     pub old_copy: Option<String>,
     /// A Raft group that cannot be read, because it has no quorum.
     pub group_without_quorum: Option<String>,

@@ -1,5 +1,5 @@
-//! Merges mail from the former primary region into this installation. This is the mail that the former
-//! primary region still accepted after this region had been promoted.
+//! Merges mail from the former primary region into this installation. The former primary region may have kept
+//! accepting mail after this region was promoted, and that mail is missing here.
 
 use std::path::Path;
 use std::sync::Arc;

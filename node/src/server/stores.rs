@@ -57,8 +57,9 @@ impl Stores {
         let settings = QueueConfig { single_node: is_alone, ..QueueConfig::default() };
         let queue =
             Queue::open(database.clone(), bodies.clone(), settings).await.context("opening the queue")?;
-        // The queue has registered this process by now. A migration may have started too early to see that
-        // registration. Such a migration has already set its mark, so the mark is checked again here.
+        // Check for a migration again, now that the queue has registered this process. A migration that
+        // looked for running servers before the registration has missed this one. But such a migration has
+        // already recorded its state in the database, so this check detects it.
         refuse_to_serve(&database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);

@@ -8,7 +8,8 @@ use crate::data_folder;
 use crate::limits::CERTIFICATES_INTERVAL;
 
 /// Loads the configured certificates. If none is configured, the default certificate is self-signed and is
-/// created at the first start. Fails only if the default certificate is not valid.
+/// created at the first start. An invalid default certificate is an error. Other invalid certificates are
+/// only logged.
 pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
     let data = &config.server.data;
     let files = match (&config.tls.certificate, &config.tls.key) {

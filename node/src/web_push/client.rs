@@ -29,7 +29,7 @@ pub struct PushClient {
 pub(crate) enum PushError {
     /// The push service no longer has the subscription (RFC 8030 §7.3).
     Gone,
-    /// Another attempt may succeed.
+    /// The request failed, but a retry may succeed.
     Failed {
         /// Text for the log, without the URL.
         reason: String,
@@ -104,7 +104,7 @@ impl PushClient {
         keys: Option<&Keys>,
         message: String,
     ) -> Result<(), PushError> {
-        // The settings may have changed since the URL was stored.
+        // The URL is checked again, because the allowed networks may have changed since it was stored.
         let url = self.resolver.destinations.parse(url).map_err(PushError::failed)?;
         let _permit = self.requests.acquire().await;
         let request = self.client.post(url).header(CONTENT_TYPE, "application/json");

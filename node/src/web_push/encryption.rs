@@ -6,8 +6,8 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// Maximum length of a message. With header, delimiter and tag, the total is 4096 octets, which every push
-/// service accepts.
+/// Maximum length of a message before encryption. The header, padding delimiter and authentication tag bring
+/// the total to 4096 octets, which every push service accepts.
 pub(crate) const PLAINTEXT_OCTETS: usize = 3993;
 const RECORD_OCTETS: u32 = 4096;
 /// Length of a P-256 point in uncompressed form.

@@ -89,8 +89,8 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     let mut stalled = selected(&node).await;
     stalled.send(b"a FETCH 1:* BODY.PEEK[]\r\n").await;
     assert_eq!(stalled.line().await, Some(format!("* 1 FETCH (BODY[] {{{}}}", messages[0].len())));
-    // The stalled FETCH holds its read-ahead memory. If it stopped at a long message, it also holds the
-    // read-ahead memory of that body.
+    // The stalled FETCH holds the memory for the messages that it has read ahead. If it stopped at a long
+    // message, it also holds the buffer for streaming that message's body.
     let held = free - node.context.budget.available_octets();
     let of_long = BODY_READ_AHEAD_OCTETS as usize;
     assert!([0, of_long].contains(&(held - limits::IMAP_READ_AHEAD_OCTETS)), "{held}");

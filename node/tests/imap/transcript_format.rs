@@ -1,18 +1,21 @@
 //! Reads the transcripts in `node/tests/transcripts/imap`. `cluster-tests` includes this file too, to play
 //! the transcripts against the real binary.
 //!
-//! Lines of a transcript: `#` is a comment. `C:` is what the client sends, with Rust's escapes and CR LF at
-//! the end (`C+:` without); `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX. `S:` is exactly what the
-//! server must send, where `<*>` matches anything. `C2:` and `S2:` are a second connection, `C3:` and `S3:` a
-//! third. `S: <close>` is the end of the connection, `S: <TLS>` the client's handshake.
+//! Lines of a transcript:
+//! - `#` begins a comment.
+//! - `C:` is text that the client sends, followed by CR LF. `C+:` is the same without CR LF. The text may use
+//!   Rust's escapes, and `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX.
+//! - `S:` is exactly what the server must send, except that `<*>` matches anything.
+//! - `C2:` and `S2:` use a second connection, and `C3:` and `S3:` use a third.
+//! - `S: <close>` expects the end of the connection. At `S: <TLS>` the client does a TLS handshake.
 //!
 //! Each connection first reads the greeting and logs in, unless the transcript has a line `@raw`.
 //! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2.
 //! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message with the internal date
-//! 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, `@limit` the APPEND limit, `@notice`
-//! the interval of `* OK Still here` during IDLE in seconds. `@user 2 bob` logs the second connection in as
-//! bob@example.org instead of ann. Messages that are stored before the first connection count as reported to
-//! an earlier session, unless there is a line `@recent`.
+//! 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, and `@limit` sets the APPEND limit.
+//! `@notice` sets the seconds between two `* OK Still here` lines during IDLE. `@user 2 bob` logs the second
+//! connection in as bob@example.org instead of ann. Messages that are stored before the first connection are
+//! not `\Recent`, unless there is a line `@recent`.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -6,9 +6,9 @@ use sterna_storage::types::Secret;
 use super::rule::Rule;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 
-/// The first level in the names of all public folders. Folders below this level get no special use.
-/// Otherwise mail in a public Trash would expire, and a right on a public INBOX would allow a user to send
-/// as the mailbox.
+/// The first level in the names of all imported public folders. Nesting them under this level keeps them
+/// from being treated as special folders. At the top level, mail in a public Trash would expire, and a right
+/// on a public INBOX would allow a user to send as the mailbox.
 pub(super) const PUBLIC_LEVEL: &str = "Public";
 
 /// Decodes the name of a folder. A name that is not valid modified UTF-7 is returned unchanged.
@@ -28,7 +28,7 @@ pub(crate) struct Backup {
     pub(crate) rules: usize,
 }
 
-/// Settings that determine how rules write the paths of folders.
+/// Settings that determine the format of folder paths in hMailServer's rules.
 #[derive(Debug)]
 pub(crate) struct Naming {
     /// The separator between the levels of a path.

@@ -32,8 +32,8 @@ pub(crate) struct Translation {
     pub(crate) script: Option<String>,
     /// Each rule that is missing from the script, with the reason.
     pub(crate) left_out: Vec<String>,
-    /// Whether the script may delete or forward mail that hMailServer left alone. This can happen if an
-    /// untranslated rule has the action `Stop`, and a later rule deletes or forwards mail.
+    /// Whether the script may delete or forward mail that hMailServer would have left alone. This can happen
+    /// if an untranslated rule has the action `Stop`, and a later rule deletes or forwards mail.
     pub(crate) needs_review: bool,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Translation {
 pub(crate) struct Folders<'a> {
     pub(crate) account: &'a Account,
     pub(crate) naming: &'a Naming,
-    /// Returns the name of the mailbox for the levels of a folder.
+    /// Takes the path of a folder, split into its levels, and returns the mailbox name.
     pub(crate) mailbox: &'a dyn Fn(Vec<String>) -> String,
 }
 

@@ -56,7 +56,7 @@ impl DataFolder {
     }
 }
 
-/// Returns the folders as the import sees them.
+/// Converts the folders of the backup into the importer's `SourceFolder` type.
 pub(crate) fn source_folders(folders: &[Folder]) -> Vec<SourceFolder> {
     let folder = |folder: &Folder| SourceFolder {
         levels: folder.levels.clone(),

@@ -1,5 +1,5 @@
-//! Reads `hMailServerBackup.xml`. Each object is an element with attributes, inside an element for its
-//! collection. Unknown elements are ignored.
+//! Reads `hMailServerBackup.xml`. Each object, such as an account, is an element with attributes. Objects of
+//! one kind are wrapped in a collection element. Unknown elements are ignored.
 
 use std::io::BufRead;
 

@@ -65,7 +65,7 @@ pub(super) enum ImapError {
     /// The server replied `NO` or `BAD`.
     #[error("the server refused {command}: {text}")]
     Refused { command: &'static str, text: String },
-    /// A retry cannot succeed, for example after a wrong password or an invalid certificate.
+    /// A permanent failure that a retry cannot fix, such as a wrong password or an invalid certificate.
     #[error("{0}")]
     Final(String),
 }

@@ -75,7 +75,7 @@ fn internal_date(text: &str) -> Option<Timestamp> {
     date::timestamp(format!("{} {time}", day.replace('-', " ")).as_bytes())
 }
 
-/// Returns ascending numbers as a set (RFC 9051 §9, `sequence-set`).
+/// Formats numbers as an IMAP `sequence-set` (RFC 9051 §9). The numbers must be in ascending order.
 fn sequence_set(numbers: impl Iterator<Item = u32>) -> String {
     let mut ranges: Vec<(u32, u32)> = Vec::new();
     for number in numbers {

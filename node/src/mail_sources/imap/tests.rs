@@ -11,8 +11,9 @@ use super::connection::{ImapServer, Security};
 use super::source::ImapSource;
 use crate::mail_sources::source::{MailSource as _, SourceMessage};
 
-/// Serves one connection for each dialogue. `C:` lines are expected without their tag, `S:` lines are sent;
-/// `TAG` is replaced by the tag of the last command. `C+` expects the octets of a literal.
+/// Serves one connection for each dialogue. A `C:` line is a command that the client must send, written
+/// without its tag. A `C+` line is a literal that the client must send. An `S:` line is sent to the client,
+/// with `TAG` replaced by the tag of the last command.
 async fn serve(dialogues: Vec<String>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("bound");

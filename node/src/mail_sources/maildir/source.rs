@@ -17,8 +17,9 @@ use crate::mail_sources::source::{
 };
 use crate::mail_sources::{links, text};
 
-/// How much later than the time in its name a file's modification time may be. Beyond this limit, the file is
-/// assumed to have been copied without preserving its time. The time in the name is then used instead.
+/// A message file has a timestamp in its name. If its modification time is later than that timestamp by more
+/// than this limit, the file is assumed to have been copied without preserving its time. The timestamp in the
+/// name is then used instead.
 const COPIED_AFTER_SECONDS: i64 = 24 * 60 * 60;
 
 /// First octets of files that a plugin of Dovecot has compressed or encrypted.

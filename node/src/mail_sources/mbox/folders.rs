@@ -1,5 +1,5 @@
 //! Finds mbox files below a folder. Thunderbird keeps the subfolders of the file `a` in the directory
-//! `a.sbd`. Any other directory becomes a name level of its own.
+//! `a.sbd`. Any other directory adds one level to the names of the mail folders inside it.
 
 use std::fs::{self, File};
 use std::io::Read as _;

@@ -35,7 +35,7 @@ pub(super) struct Reader<R> {
 }
 
 impl<R: Read + Seek> Reader<R> {
-    /// Starts at the separator of a message.
+    /// Creates a reader that starts at `offset`, which must be the start of a separator line.
     pub(super) fn new(mut input: R, offset: u64, quoting: Quoting, limit_octets: u64) -> io::Result<Self> {
         input.seek(SeekFrom::Start(offset))?;
         Ok(Self { input: BufReader::new(input), offset, pending: Vec::new(), quoting, limit_octets })

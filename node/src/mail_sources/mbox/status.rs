@@ -3,7 +3,7 @@
 
 use sterna_gateway::message::header::{self, Field};
 
-/// Fields that belong to the file, not to the message.
+/// Header fields that mail programs add for their own bookkeeping. They are not part of the original message.
 const OF_FILE: [&str; 11] = [
     "Status",
     "X-Status",

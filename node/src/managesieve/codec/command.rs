@@ -43,7 +43,7 @@ pub enum Command {
 }
 
 impl fmt::Debug for Command {
-    /// Shows no secrets and no scripts.
+    /// Formats the command without its secrets and script contents.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Authenticate { .. } => "AUTHENTICATE",

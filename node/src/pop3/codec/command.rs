@@ -159,8 +159,8 @@ impl<'a> Arguments<'a> {
         Ok(Some(text.parse().unwrap_or(u64::MAX)))
     }
 
-    /// Parses a message number. Numbers above `u32` become `u32::MAX`, which no maildrop reaches, so that the
-    /// client gets "no such message" instead of a syntax error.
+    /// Parses a message number. A number too large for `u32` becomes `u32::MAX`. No maildrop has that many
+    /// messages, so the client gets "no such message" instead of a syntax error.
     fn optional_message(&mut self) -> Result<Option<u32>, CommandError> {
         Ok(self.number()?.map(|number| u32::try_from(number).unwrap_or(u32::MAX)))
     }

@@ -3,7 +3,7 @@
 
 use bytes::BytesMut;
 
-/// Where in a line the last processed octet was.
+/// The position within the current line, after the last processed octet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum At {
     LineStart,
