@@ -89,15 +89,15 @@ pub const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
 pub const IMAP_THREAD_DEPTH: usize = 1_000;
 /// Maximum number of patterns in one LIST. Each pattern is matched against every mailbox.
 pub const IMAP_LIST_PATTERNS: usize = 64;
-/// Maximum number of annotations in one command. A mailbox can store the same number of annotations for one
-/// user, counting both private and shared annotations.
+/// Maximum number of annotations in one command. It equals the number of annotations, private and shared
+/// together, that a mailbox can store for one user.
 pub const IMAP_METADATA_ENTRIES: usize = 200;
 /// Maximum length of an annotation's name, in octets. The name is part of a database key.
 pub const IMAP_METADATA_NAME_OCTETS: usize = 512;
 /// Maximum number of URLs between two TEXT parts in a CATENATE list.
 pub const IMAP_CATENATE_URLS: usize = 1_000;
-/// Minimum number of messages per batch in UIDBATCHES. A client could use smaller batches as a substitute for
-/// sequence numbers (RFC 10022 §3.1.3.2).
+/// Minimum number of messages per batch in UIDBATCHES. The minimum prevents a client from using tiny batches
+/// as a substitute for sequence numbers (RFC 10022 §3.1.3.2).
 pub const IMAP_UID_BATCH_MIN: u32 = 500;
 /// Maximum groups of events in one NOTIFY.
 pub const IMAP_NOTIFY_GROUPS: usize = 32;
@@ -436,8 +436,8 @@ pub const UPKEEP_BATCH: usize = 100;
 pub const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of deleted accounts that the cleanup processes in one batch.
 pub const CLEANUP_BATCH: usize = 100;
-/// How long a backup region keeps the body of a message that it has handed over. This is longer than any read
-/// of the body takes.
+/// How long a backup region keeps the body of a message after handing the message over. The delay lets any
+/// read of the body that is still in progress finish.
 pub const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a backup region writes changes of the directory to the files of its replica.
 pub const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
@@ -562,8 +562,8 @@ pub const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
 /// A node that has waited this long for a cluster logs a warning with the reason. It repeats the warning at
 /// the same interval.
 pub const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// When the formation server closes, requests of other nodes get this much time to finish. The node's own
-/// server then takes over the port.
+/// While a cluster is forming, a temporary server answers the other nodes. When it closes, their requests get
+/// this much time to finish. The node's regular server then takes over the port.
 pub const FORMATION_GRACE: Duration = Duration::from_millis(500);
 /// How long two processes with the same node identity must both keep connecting before they count as
 /// duplicates. The connection of a stopped node stays open for up to [`PING_INTERVAL`] plus
@@ -606,9 +606,10 @@ pub const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_secs(5 * 60);
 pub const ROSTER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry interval after a failed read of the node list.
 pub const ROSTER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a node raises the generation of its data. Each increase takes two requests to the bucket. A copy
-/// of a running node's data folder is recognized as old once this time has passed, or once the node has
-/// stopped.
+/// How often a node raises the generation of its data. The generation is a counter that is stored both in the
+/// data folder and in the bucket, so that an old copy of the folder can be detected. Each increase takes two
+/// requests to the bucket. A copy taken from a running node is recognized as old once this time has passed,
+/// or once the node has stopped.
 pub const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
 /// Retry interval after startup, until the node has compared its generation with the generation that is
 /// stored in the bucket.

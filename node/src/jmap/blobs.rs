@@ -38,7 +38,7 @@ pub(super) struct BlobId {
     parts: Vec<usize>,
 }
 
-/// The message or upload in which a file is stored. The file is all of it, or one of its parts.
+/// The message or upload that contains a file. The file is either the whole source or one of its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlobSource {
     Message(EmailId),
@@ -105,7 +105,7 @@ pub(super) struct BlobReader<'c> {
     pub(super) created: &'c HashMap<String, String>,
 }
 
-/// Stores a written body as an upload of the account.
+/// Finishes `writer`, and stores its content as an upload of the account.
 pub(super) async fn store_upload(
     store: &MailStore,
     account: AccountId,

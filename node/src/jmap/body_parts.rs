@@ -84,7 +84,7 @@ impl BodyLists {
             }
         }
         if subtype == "alternative" && to_text && to_html {
-            // The message has only one of the two forms, so that form is used for both text and HTML.
+            // If the alternatives include only plain text or only HTML, those parts go into both lists.
             let (text, html) = (self.text[before.0..].to_vec(), self.html[before.1..].to_vec());
             match (text.is_empty(), html.is_empty()) {
                 (true, false) => self.text.extend(html),

@@ -30,7 +30,8 @@ struct Arguments {
 pub(super) struct EmailChanges {
     pub(super) created: Vec<EmailId>,
     pub(super) updated: Vec<EmailId>,
-    /// Destroyed Emails, each with a mailbox and UID under which the store still retains it.
+    /// Destroyed Emails. The store retains expunged messages for a while; the mailbox and UID locate the
+    /// retained copy.
     pub(super) destroyed: Vec<(EmailId, MailboxId, Uid)>,
     pub(super) state: EmailState,
     /// Whether there are more changes after `state`.

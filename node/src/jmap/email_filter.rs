@@ -151,8 +151,8 @@ impl Filter {
         &self.texts
     }
 
-    /// Returns the mailbox to which the filter restricts the results; `None` if there is no such mailbox, or
-    /// if a condition depends on other mailboxes.
+    /// Returns the single mailbox to which the filter restricts the results. Returns `None` if the filter has
+    /// no such restriction, or if evaluating it also needs data from other mailboxes.
     pub(super) fn only_mailbox(&self) -> Option<MailboxId> {
         let is_local = |condition: &Condition| {
             !condition.any(&|one| {

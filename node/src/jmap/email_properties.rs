@@ -241,8 +241,9 @@ impl MessageView<'_> {
         Ok(())
     }
 
-    /// Returns the identifiers in the References field. If that field is missing, the summary contains the
-    /// identifiers in In-Reply-To instead. Composing a reply needs the same fallback (RFC 5322 §3.6.4).
+    /// Returns the identifiers in the References field, as stored in the summary. If that field is missing,
+    /// they come from In-Reply-To instead. A client that composes a reply needs the same fallback
+    /// (RFC 5322 §3.6.4).
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();

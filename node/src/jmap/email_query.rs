@@ -82,8 +82,8 @@ struct ChangesArguments {
 }
 
 /// Runs `Email/queryChanges`. Reports every changed Email as removed, and also as added if it matches now. If
-/// Threads are collapsed, all Emails of a changed Thread are reported in this way. Any of these Emails may
-/// have represented the Thread before, or may represent it now.
+/// Threads are collapsed, all Emails of a changed Thread are reported in this way, because any of them may
+/// have represented the Thread in the old results, or may represent it now.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, limits::JMAP_OBJECTS_IN_GET).await?;

@@ -146,7 +146,7 @@ async fn texts(
         let mut summaries = std::pin::pin!(request.store().summaries(request.id(), id, *first..=*last));
         while let Some((uid, summary)) = summaries.try_next().await? {
             let Some(position) = wanted.get(&uid) else { continue };
-            // A summary that was too large to be stored counts as an empty text.
+            // If the summary was too large to be stored, the message is sorted by an empty text.
             let text = match summary.is_empty() {
                 true => String::new(),
                 false => text(&Summary::decode(&summary)?, property),

@@ -95,8 +95,8 @@ impl<'s> EmailFinder<'s> {
     }
 }
 
-/// Reads the metadata of `copies`, and keeps the copies whose Email id is `id`. The other copies have the
-/// same body, but arrived at another time or for another address.
+/// Reads the metadata of `copies`, and keeps those with the Email id `id`. The rest share the body but
+/// belong to other Emails, because they arrived at another time or for another address.
 async fn read(
     store: &MailStore,
     account: AccountId,

@@ -65,8 +65,8 @@ impl Folders {
             Some(role)
         };
         let folder = |(mailbox, counters): (Mailbox, Counters)| {
-            // A level can be missing because its mailbox was deleted. The name of that level then becomes
-            // part of the name of the child mailbox.
+            // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then
+            // `a/b/c` becomes a child of `a`, and its name includes the missing level.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
             let above = parent.as_ref().map_or(0, |parent| parent.as_str().len() + 1);
             let name = if mailbox.name.is_inbox() { "Inbox" } else { &mailbox.name.as_str()[above..] };
@@ -139,7 +139,8 @@ mod tests {
     fn draft_flag_changes_mailbox_state() {
         let mut folders = folders(&[("INBOX", None)]);
         let before = MailboxState::of(&folders);
-        // Setting `$draft` changes `unreadEmails`. Among the store's counters, only HIGHESTMODSEQ changes.
+        // Setting `$draft` changes JMAP's `unreadEmails`, but the only counter that it changes in the store
+        // is HIGHESTMODSEQ.
         folders.list[0].counters.highest_modseq.0 += 1;
         assert_ne!(MailboxState::of(&folders), before);
     }

@@ -151,7 +151,8 @@ async fn list(
     }))
 }
 
-/// Reads the references from the header if the summary lacks them. Summaries from older releases lack them.
+/// Reads a message's references from its header. This is needed only if the summary lacks them, as summaries
+/// written by older releases do.
 pub(super) async fn read_references(
     context: &ImapContext,
     record: &MessageMetadata,

@@ -2,8 +2,8 @@
 //! mailboxes, search, logins and sending with IMAP and submission.
 //!
 //! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. All copies refer to
-//!   the same body. The references to a body are stored by account, so the copies can be found from the id
-//!   (`emails`).
+//!   the same body, and the Email id contains the id of that body. Each account records which of its messages
+//!   refer to a body, so the copies can be found from the Email id (`emails`).
 //! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Any node can parse a state, and read
 //!   the later changes from the change logs. The answer is `cannotCalculateChanges` if a log no longer
 //!   reaches back to that state, a mailbox was deleted, or data was lost (`state`, `email_changes`).
@@ -12,7 +12,8 @@
 //! - **Queries** work on lists of all messages. A list takes 64 octets per message. A node keeps the lists in
 //!   a cache of limited size, and adds new messages to them (`message_list`). A query takes memory for its
 //!   rows from the node's budget (`email_rows`).
-//! - **Uploads** are stored as messages that were expunged at once (`MailStore::retain`).
+//! - **Uploads** are stored like expunged messages, which the store retains for a limited time but does not
+//!   show in any mailbox (`MailStore::retain`).
 //!
 //! Reading order: `context`, `ids`, `state`, `error`; `routes` (HTTP), `session` and `capabilities`, `api` (a request with
 //! its calls), `references`, `request`, `dispatch`; `objects` (what all types have in common), `collation`; `folders`

@@ -45,7 +45,8 @@ struct Watcher {
     account: Arc<Account>,
     options: PushOptions,
     known: Option<States>,
-    /// The views stay open, so that commits of other nodes are noticed.
+    /// The view and change signal of each watched mailbox. A view must stay open to notice the commits of
+    /// other nodes.
     watched: Vec<(Arc<View>, watch::Receiver<u64>)>,
     last_event: Instant,
     is_over: bool,

@@ -64,7 +64,8 @@ impl Notifier {
             let watch = watch.ok().flatten();
             let changed = async {
                 match watch {
-                    // A watch fails if the voter that serves it fails, or if there are too many watches.
+                    // A watch fails if the cluster node (a voter) that serves it fails, or if there are too many
+                    // watches.
                     Some(watch) => {
                         if watch.await.is_err() {
                             sleep(limits::PUSH_RETRY_FIRST).await;
@@ -193,9 +194,9 @@ impl Notifier {
     }
 }
 
-/// Returns a `StateChange` as text. With hundreds of mailboxes the states are too long for a push service, so
-/// they are replaced by hashes. The client sees that the hashes differ from its own states, and asks for the
-/// changes.
+/// Returns a `StateChange` as text. The state strings grow with the number of mailboxes. If they are too long
+/// for a push service, they are replaced by hashes. The client then sees that the hashes differ from its own
+/// states, and asks for the changes.
 fn message(mut change: Value) -> String {
     if change.to_string().len() > PLAINTEXT_OCTETS {
         let accounts =

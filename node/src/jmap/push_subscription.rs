@@ -29,9 +29,12 @@ struct Keys {
     auth: String,
 }
 
-/// Returns a hash that changes when a credential stops working. For an app password the hash is constant,
-/// because the server checks directly whether the app password still exists. The identity provider does not
-/// report revoked tokens, so subscriptions made with a token end when the account's sessions are ended.
+/// Returns a hash that is used to detect that a subscription's credential has been revoked.
+///
+/// - Password: the hash changes with the password or the second-factor setting.
+/// - App password: the hash is constant. The server checks separately whether the app password still exists.
+/// - Token: the hash changes when the account's sessions are ended. The identity provider does not report
+///   revoked tokens.
 pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
     let text = match credential {
         Credential::Password | Credential::TemporaryPassword => {

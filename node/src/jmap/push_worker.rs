@@ -1,5 +1,5 @@
-//! Elects the node that sends all push messages, and runs a notifier on that node for each account with
-//! subscriptions. While no account has a subscription, no lease is renewed.
+//! Elects one node, by a lease, to send all push messages. That node runs a notifier for each account with
+//! subscriptions. While no account has a subscription, the lease is not renewed.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -108,8 +108,8 @@ async fn results(
     Ok(objects(request).await?.iter().filter(|object| is_match(object)).map(|_| "Q0").collect())
 }
 
-/// Runs `Quota/query`. The query state is the number of results, because there is at most one result and it
-/// always has the same id.
+/// Runs `Quota/query`. There is at most one result, and it always has the same id, so the number of results
+/// can serve as the query state.
 pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     struct Arguments {

@@ -1,8 +1,8 @@
 //! The HTTP side of JMAP: logins, the session object, requests, files and events.
 //!
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider
-//! (Bearer). Pages of other sites may send requests too (CORS). This is safe because there is no cookie, and
-//! such pages do not know the password.
+//! (Bearer). Pages of other sites may send requests too (CORS). This is safe because JMAP does not
+//! authenticate by cookie, and such pages do not know the password.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

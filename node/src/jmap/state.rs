@@ -55,8 +55,8 @@ impl EmailState {
         found.ok().map(|at| self.mailboxes[at])
     }
 
-    /// Returns whether a client that holds `state` knows all changes up to `self`. UIDNEXT is ignored,
-    /// because uploads use up UIDs without changing any Email.
+    /// Returns whether a client that holds `state` knows all changes up to `self`. The comparison ignores
+    /// UIDNEXT, because a file upload also consumes a UID, although it changes no Email.
     pub(super) fn is_known_by(&self, state: &str) -> bool {
         let changes = |state: &Self| -> Vec<_> {
             state.mailboxes.iter().map(|mailbox| (mailbox.uid_validity, mailbox.modseq)).collect()

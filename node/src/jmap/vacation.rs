@@ -100,8 +100,8 @@ impl Stored {
     }
 }
 
-/// Returns a Sieve test that is true from `time` on. If `is_end` is set, the test is true until `time`
-/// instead.
+/// Returns a Sieve test on the current time. The test is true until `time` if `is_end` is set, and from
+/// `time` on otherwise.
 fn since(time: Timestamp, is_end: bool) -> String {
     let text = dates::utc(time);
     let (day, clock) = text.trim_end_matches('Z').split_once('T').unwrap_or_default();

@@ -200,8 +200,9 @@ impl Session {
     }
 }
 
-/// Polls the event stream in a separate task, so that the stream makes progress while a request runs. This is
-/// necessary because reading an event locks a mailbox's view, and the request may be waiting for that lock.
+/// Polls the event stream in a separate task, so that the stream makes progress while a request runs.
+/// Otherwise the stream could be suspended while it holds the lock on a mailbox's view, and a request that
+/// needs the same lock would deadlock.
 fn in_own_task(events: impl Stream<Item = PushEvent> + Send + 'static) -> Events {
     let (sender, receiver) = futures::channel::mpsc::channel(0);
     let task = AbortOnDropHandle::new(tokio::spawn(events.map(Ok).forward(sender)));

@@ -14,8 +14,8 @@ pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
     id
 }
 
-/// Returns the octets that the EMAILID shows as hexadecimal digits: the id of the body, and a hash of the
-/// other immutable properties.
+/// Returns the EMAILID before it is encoded as hexadecimal digits. It consists of the id of the body and a
+/// hash of the other immutable properties.
 pub(crate) fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8; 24] {
     let mut hash = blake3::Hasher::new();
     hash.update(&record.internal_date.as_millis().to_be_bytes()).update(local_header);

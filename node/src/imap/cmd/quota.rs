@@ -20,8 +20,8 @@ pub(super) async fn get(call: &mut CommandContext<'_>, root: &[u8]) -> CommandRe
     Ok(StatusResponse::ok("GETQUOTA completed"))
 }
 
-/// Returns the account that has `root` as the prefix of its mailbox names, if the user may read at least one
-/// of that account's mailboxes.
+/// Returns the account that the quota root `root` belongs to. The user must have the right to read at least
+/// one mailbox of that account.
 async fn owner(call: &CommandContext<'_>, root: &[u8]) -> CommandResult<Arc<Account>> {
     let unknown = || StatusResponse::no("NONEXISTENT", "No such quota root");
     let inbox = [root, b"INBOX"].concat();

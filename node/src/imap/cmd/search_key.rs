@@ -1,6 +1,8 @@
-//! Search keys, evaluated on the cheapest data first: the view, then columns, the record, the summary, the
-//! header, the text. A key is undecided until the data that it needs is loaded. No more data is loaded for a
-//! message once the result no longer depends on undecided keys.
+//! Evaluates search keys on the cheapest data first. The order is: the in-memory view of the mailbox,
+//! precomputed columns, and then the message's metadata record, summary, header and text.
+//!
+//! A key is undecided until the data that it needs is loaded. Loading stops as soon as the keys that are
+//! already decided determine whether the message matches.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use super::context::CommandContext;
 use super::message_loader::{MessageLoader, RequiredData, UidBatch};
 use crate::imap::response::CommandResult;
 
-/// The search for the copy covers this many messages at the end of the mailbox.
+/// Only this many of the mailbox's newest messages are searched for the server's copy.
 const MESSAGES: u32 = 50;
 
 /// Returns the location of the copy that the server has already stored. The copy is found by its Message-ID.

@@ -1,5 +1,5 @@
-//! THREAD and UID THREAD (RFC 5256). Works on a column that contains only numbers, because message
-//! identifiers and subjects are hashed.
+//! THREAD and UID THREAD (RFC 5256). Builds the threads from precomputed per-message values (a `Column`).
+//! These values are all numbers: message identifiers and subjects are stored as hashes.
 
 use std::sync::Arc;
 

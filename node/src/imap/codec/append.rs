@@ -59,8 +59,8 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses the parts of a CATENATE list up to its next TEXT part, which is a literal, or up to the end of
-    /// the list. Returns the URLs and the form of that literal; the form is `None` if the list has ended.
+    /// Parses the URL parts of a CATENATE list, until a TEXT part begins or the list ends. Returns the URLs,
+    /// and the form of the TEXT part's literal. The form is `None` if the list has ended.
     fn message_parts(&mut self) -> Parse<(Vec<String>, Option<LiteralForm>)> {
         let mut urls = Vec::new();
         loop {

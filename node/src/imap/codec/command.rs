@@ -93,8 +93,8 @@ pub enum Command {
         /// Requested items.
         items: Vec<StatusItem>,
     },
-    /// `APPEND` or `REPLACE` without a literal. A command with message literals takes another path, which
-    /// streams the messages.
+    /// `APPEND` or `REPLACE` without a message literal. Commands with message literals are not parsed into a
+    /// `Command`, because their messages are streamed.
     Append(AppendArguments),
     /// `COMPRESS DEFLATE` (RFC 4978).
     Compress,
@@ -122,7 +122,7 @@ pub enum Command {
     ListRights {
         /// Mailbox that could be shared.
         mailbox: RawName,
-        /// User that an entry would name.
+        /// User for which the grantable rights are listed.
         identifier: String,
     },
     /// `MYRIGHTS`.
@@ -278,8 +278,8 @@ pub struct AppendOptions {
     pub flags: Flags,
     /// Internal date; `None` for the current time.
     pub internal_date: Option<Timestamp>,
-    /// `CATENATE` (RFC 4469): the message consists of parts. These are the URLs before the first TEXT part,
-    /// which is a literal. If there is no TEXT part, the URLs make up the whole message.
+    /// The URLs that precede the first TEXT part, if the message is assembled with `CATENATE` (RFC 4469).
+    /// If there is no TEXT part, the URLs make up the whole message.
     pub urls: Option<Vec<String>>,
     /// How the literal that follows is written.
     pub literal_form: LiteralForm,
@@ -456,7 +456,8 @@ pub struct ListReturn {
     pub children: bool,
     /// Return the user's rights (RFC 8440).
     pub my_rights: bool,
-    /// Return `\Sent` and the like. They are always returned, as RFC 6154 allows.
+    /// Whether the client asked for special-use attributes such as `\Sent`. The server returns them even
+    /// without this option, as RFC 6154 allows.
     pub special_use: bool,
     /// Items of the `STATUS` response for each mailbox. If the list is empty, no `STATUS` is sent.
     pub status: Vec<StatusItem>,

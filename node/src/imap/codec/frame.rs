@@ -40,8 +40,8 @@ pub enum Frame {
         /// The message literal.
         literal: LiteralHead,
     },
-    /// The command is rejected when it announces a literal. A client that waits for `+` will not send the
-    /// literal, but a client that does not wait will send it.
+    /// The command was rejected at the announcement of a literal. If the literal is synchronizing, the client
+    /// will not send it. Otherwise its octets still follow.
     Refused {
         /// Length up to and including the CRLF before the literal.
         octets: usize,

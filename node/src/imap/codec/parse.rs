@@ -43,8 +43,9 @@ pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
     Ok(String::from_utf8_lossy(octets).into_owned())
 }
 
-/// Parses an APPEND or REPLACE up to a literal that starts at the end of `line`. Returns the tag and the
-/// arguments, or `None` for any other command. The arguments are `None` if the literal is the mailbox name.
+/// Parses an APPEND or REPLACE up to a literal that starts at the end of `line`. Returns `None` for any other
+/// command. Otherwise returns the tag and the parsed arguments. If the literal holds the mailbox name instead
+/// of a message, the arguments are not complete yet, and `Ok(None)` takes their place.
 pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
     let mut cursor = Cursor::new(line);
     let tag = tag(&mut cursor).ok()?;

@@ -1,4 +1,5 @@
-//! Cache of columns, limited by memory.
+//! A cache with a memory limit for columns. A `Column` holds one value, such as the subject, for each of many
+//! messages.
 
 use std::hash::RandomState;
 use std::sync::Arc;

@@ -107,8 +107,8 @@ impl Column {
 
     fn ranks_from(&self, mut order: Vec<(u32, u32)>) -> Vec<u32> {
         let value = |(_, at): &(u32, u32)| self.value(*at as usize);
-        // The first sort orders the messages by their former rank. The second sort then finds those messages
-        // already in order, and compares each of them only once.
+        // Sort by former rank first, which is cheap. In the following sort by value, the messages that had a
+        // rank are then already in order, so each of them is compared only once.
         order.sort_unstable();
         order.sort_by(|left, right| value(left).cmp(value(right)));
         let mut ranks = vec![0; order.len()];

@@ -141,7 +141,7 @@ pub(in crate::imap) struct ThreadMessage {
 }
 
 impl ThreadMessage {
-    /// Length of the part of an encoded value that precedes the hashes, in octets.
+    /// Number of octets before the hashes in an encoded value.
     const HEAD_OCTETS: usize = 17;
 
     /// Writes sent date, internal date, `is_reply`, then the hashes of subject, identifier and references. A

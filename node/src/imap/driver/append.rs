@@ -201,9 +201,10 @@ impl ImapConnection {
             message.extend_from_slice(&self.input[..here]);
             self.input.advance(here);
         }
-        // A literal of `BODY[]` must not contain NUL (RFC 9051 §9, `CHAR8`). In a literal8, a NUL is part of
-        // an attachment, so the message is refused. Elsewhere a NUL has no meaning (RFC 7103 §7.6) and is
-        // removed, so that old messages can be migrated.
+        // Messages are stored without NUL, because FETCH `BODY[]` cannot return it (RFC 9051 §9, `CHAR8`).
+        // In a literal8, a NUL is part of an attachment and cannot be removed, so the message is refused.
+        // In an ordinary literal, a NUL has no meaning (RFC 7103 §7.6). It is removed, so that old messages
+        // can be migrated.
         if literal.binary && message.contains(&0) {
             let why = "Messages with NUL are not kept: encode them in base64";
             return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));

@@ -19,8 +19,8 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
-    /// Receives the parts of the message. `urls` are the URLs before the first TEXT part; the literal of that
-    /// part has already been announced.
+    /// Receives the parts of the message. `urls` are the URLs that precede the first TEXT part. The client
+    /// has already announced the literal of that TEXT part.
     pub(super) async fn compose(
         &mut self,
         tag: &str,

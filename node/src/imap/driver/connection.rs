@@ -66,7 +66,7 @@ pub(super) struct ImapConnection {
     turn: ShutdownSlot,
     /// When the current command began to arrive, or the last one ended.
     active: Instant,
-    /// Number of errors since the last successful command. Successful commands before login do not reset it.
+    /// Number of errors. A successful command resets it, but only after login.
     errors: u32,
     pub(super) failed_logins: u32,
     /// The version that the directory had when the account was last checked.

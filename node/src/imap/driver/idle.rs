@@ -52,8 +52,8 @@ impl ImapConnection {
                 notice = Instant::now() + interval;
             }
             self.flush().await?;
-            // While the connection waits for an update, no command counts as in progress, unless part of a
-            // line has arrived.
+            // For a graceful shutdown, an idle connection counts as being between commands, unless part of
+            // a line has arrived.
             let between = self.input.is_empty();
             tokio::select! {
                 filled = self.read_more(deadline, between) => filled?,

@@ -21,9 +21,10 @@ pub struct CapabilityInput {
     pub append_limit_octets: u64,
 }
 
-// LITERAL+ includes LITERAL-, and the two must not be announced together (RFC 7888 §5); IMAP4rev2 implies
-// LITERAL- anyway. BINARY is announced because IMAP4rev2 includes only the FETCH part of RFC 3516, not the
-// APPEND part. IDLE needs a login, but some clients check for the IDLE capability only before they log in.
+// LITERAL- is omitted: LITERAL+ includes it, and the two must not be announced together (RFC 7888 §5).
+// IMAP4rev2 implies LITERAL- anyway.
+// BINARY is announced because IMAP4rev2 includes only the FETCH part of RFC 3516, not the APPEND part.
+// IDLE needs a login, but is always announced, because some clients check for it only before they log in.
 const ALWAYS: &str = "IMAP4rev2 IMAP4rev1 LITERAL+ SASL-IR ENABLE ID IDLE";
 const LOGGED_IN: &str = "NAMESPACE UIDPLUS UNSELECT MOVE CHILDREN SPECIAL-USE CREATE-SPECIAL-USE \
      LIST-EXTENDED LIST-STATUS ESEARCH SEARCHRES BINARY CONDSTORE QRESYNC STATUS=SIZE SORT SORT=DISPLAY ESORT \

@@ -71,9 +71,9 @@ pub fn root(owner: &Account) -> &'static str {
     if owner.shared { SHARED } else { OTHER_USERS }
 }
 
-/// Splits the name of a mailbox of another account into the address and the rest, which may be empty. Returns
-/// `None` for other names. A user's own mailboxes may be below `Other Users` or `Shared` too, but the second
-/// level of their names cannot be an address.
+/// Splits a name such as `Other Users/ann@example.org/INBOX` into the owner's address (`None` if it is
+/// malformed) and the rest, which may be empty. Returns `None` for names in the user's own account. Those
+/// names may also start with `Other Users` or `Shared`, but their second level cannot be an address.
 pub fn split_shared(text: &str) -> Option<(Option<Address>, &str)> {
     let below = [OTHER_USERS, SHARED].iter().find_map(|root| text.strip_prefix(root)?.strip_prefix('/'))?;
     let (address, rest) = below.split_once('/').unwrap_or((below, ""));

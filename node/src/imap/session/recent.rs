@@ -8,7 +8,8 @@ use sterna_storage::types::{AccountId, MailboxId};
 
 use crate::limits;
 
-/// One UID per mailbox. All messages below that UID were already reported to a session as recent.
+/// Caches one UID per mailbox, its mark. All messages below the mark were already reported to a session as
+/// recent.
 #[derive(Debug, Clone)]
 pub struct RecentMarks(Cache<(AccountId, MailboxId), u32>);
 
