@@ -14,8 +14,8 @@ const INDEX_PARTS_DAMAGED: &str = "sterna_search_index_damaged_total";
 /// Upper bounds of the buckets for durations, in seconds.
 pub const DURATION_BUCKETS: [f64; 8] = [0.001, 0.005, 0.02, 0.1, 0.5, 2.0, 10.0, 60.0];
 
-/// Describes the metrics to the recorder. Also registers the metrics that may stay at zero, because they
-/// would otherwise never appear.
+/// Describes the metrics to the recorder. Also registers the metrics that may stay at zero, because a metric
+/// is otherwise not exported until its first update.
 pub fn describe() {
     describe_histogram!(COMMIT_SECONDS, "Duration of commits of this process to the metadata, by result");
     describe_counter!(

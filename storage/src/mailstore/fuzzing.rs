@@ -107,7 +107,7 @@ fn names(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::subscription(account, &keys::subscription_name(octets)?)))
 }
 
-/// Checks a block: the first octet is its number, the rest its value.
+/// Checks a checkpoint block. The first input octet is the block's number, and the rest is its value.
 fn outline(octets: &Bytes) -> Result<()> {
     let Some((part, value)) = octets.split_first() else { return Ok(()) };
     let (part, keywords) = (u32::from(*part), KeywordTable::default());

@@ -1,5 +1,5 @@
-//! Input and result types of an import from another mail server. Ids ensure that each message is stored only
-//! once.
+//! Input and result types of an import from another mail server. The store records the ids of imported
+//! messages, so that it stores each message only once.
 
 use super::NewMessage;
 use crate::types::ImportId;

@@ -72,8 +72,8 @@ pub struct NewMessage {
     /// Local header: header fields for this recipient only, in front of the body. Counted in the message's
     /// size. At most [`PREFIX_OCTETS`].
     pub local_header: Bytes,
-    /// Message structure, stored so that it can be returned without reading the body. Opaque to this package.
-    /// The caller must leave it empty if the structure would exceed [`SUMMARY_OCTETS`].
+    /// The structure of the message, stored so that it can be returned without reading the body. This package
+    /// does not parse it. The caller must leave it empty if the structure would exceed [`SUMMARY_OCTETS`].
     pub summary: Bytes,
     /// Initial flags.
     pub flags: Flags,

@@ -1,5 +1,5 @@
-//! The mail store: mailboxes and messages over the transaction interface of `kv`. Keeps UIDs, MODSEQs and
-//! UIDVALIDITY as RFC 9051 and RFC 7162 require; the syntax of the protocols belongs to the layers above.
+//! The mail store stores mailboxes and messages using `kv` transactions. It maintains UIDs, MODSEQs and
+//! UIDVALIDITY as RFC 9051 and RFC 7162 require. The layers above it handle the syntax of the protocols.
 //!
 //! Reading order:
 //! - names, counters, flags, messages and quota as callers see them

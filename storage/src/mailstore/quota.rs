@@ -92,7 +92,7 @@ impl QuotaHeadroom {
 pub(super) async fn domain_octets(tx: &mut Transaction, domain: DomainId) -> Result<u64> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     let shards = tx.range(keys::domain_usages(domain), options).collect().await?;
-    // Only the sum is clamped at zero: a single shard may be negative.
+    // The usage counter is split into shards. One shard may be negative, so only the sum is clamped at zero.
     let sum = shards.iter().map(|(_, value)| number(value)).fold(0i64, i64::wrapping_add);
     Ok(sum.max(0) as u64)
 }

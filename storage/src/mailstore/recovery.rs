@@ -37,10 +37,10 @@ impl MailStore {
         Ok(self.inner.db.run(pending).await?.is_some())
     }
 
-    /// Skips all ids that may have been lost, in several transactions; continues after an interruption. Must
-    /// be called before any client is served.
+    /// Skips all ids that may have been lost, in several transactions. If a call is interrupted, the next
+    /// call continues the work. Must be called before any client is served.
     pub async fn skip_lost_ids(&self) -> Result<()> {
-        // Unpublished messages of bulk inserts occupy the UIDs that come next.
+        // Roll back unfinished bulk inserts first, because their unpublished messages occupy the next UIDs.
         let blocks =
             self.inner.db.begin().range(DeferredTask::blocks(), RangeOptions::default()).collect().await?;
         for (key, value) in blocks {

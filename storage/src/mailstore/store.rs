@@ -25,8 +25,8 @@ use crate::types::{AccountId, DomainId, MailboxId, MailboxKey};
 pub struct MailStoreConfig {
     /// How long an expunged message is retained for restore.
     pub restore_window: Duration,
-    /// Maximum number of mailboxes with a view. At the limit, another mailbox can be opened only if an idle
-    /// view can be evicted.
+    /// Maximum number of views. A view is the in-memory state of an open mailbox. At the limit, another
+    /// mailbox can be opened only if an idle view can be evicted.
     pub max_views: usize,
     /// Memory limit for all views, in octets. Above the limit, idle views are evicted; views that sessions
     /// use are never evicted. A view takes 2 KiB plus 16 octets per message.

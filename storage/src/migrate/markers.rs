@@ -1,5 +1,5 @@
-//! Markers that a migration leaves in both installations, so that at most one installation serves clients at
-//! any time.
+//! A migration copies a source installation to a target installation. It leaves markers in both, so that at
+//! most one of them serves clients at any time.
 //!
 //! | key | value |
 //! | --- | --- |

@@ -101,8 +101,8 @@ pub(in crate::mailstore) fn encode(columns: &Columns, part: u32, table: &FlagSet
     out
 }
 
-/// Returns the messages of a block; `None` if the message records must be read instead. `Corrupt` if
-/// [`encode_blocks`] cannot have written the value.
+/// Returns the messages of a block, or `None` if the message records must be read instead. Fails with
+/// `Corrupt` if the value is not valid output of [`encode_blocks`].
 pub(in crate::mailstore) fn decode(
     value: &[u8],
     part: u32,

@@ -1,4 +1,4 @@
-//! Stored snapshots, from which a large mailbox is opened.
+//! Checkpoints are stored snapshots of mailboxes. A large mailbox is opened from its checkpoint.
 
 pub(in crate::mailstore) mod codec;
 pub(in crate::mailstore) mod writer;

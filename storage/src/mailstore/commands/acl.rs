@@ -14,7 +14,7 @@ use crate::mailstore::{MailStore, MailboxName};
 use crate::types::{AccountId, MailboxId, MailboxKey};
 use crate::{Error, Result};
 
-/// An access control list with the name of its mailbox. A list without a name applies to the whole account.
+/// An access control list and what it applies to: one mailbox or the whole account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailboxAcl {
     /// Name of the mailbox; `None` for the list of the whole account.

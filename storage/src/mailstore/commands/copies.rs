@@ -6,8 +6,8 @@ use crate::mailstore::MailStore;
 use crate::types::{AccountId, BodyId, MailboxId, Uid};
 
 impl MailStore {
-    /// Returns mailbox and UID of each message with this body, at most [`COPIES_LISTED`]. Some of the
-    /// messages may be in a deleted mailbox or not published yet, so the caller must compare them with the
+    /// Returns the mailbox and UID of up to [`COPIES_LISTED`] messages that have this body. Some of these
+    /// messages may be in a deleted mailbox or not visible yet, so the caller must look each one up in its
     /// mailbox's snapshot.
     pub async fn copies(&self, account: AccountId, body: BodyId) -> Result<Vec<(MailboxId, Uid)>> {
         let mut tx = self.inner.db.begin();

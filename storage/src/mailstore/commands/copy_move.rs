@@ -48,8 +48,8 @@ pub struct CopyTarget {
 }
 
 impl MailStore {
-    /// Copies the messages in `uids` that exist, all at once. May fail with `NotFound`, `OverQuota` or
-    /// `TooLarge` (too many keywords).
+    /// Copies the messages in `uids` atomically, and skips UIDs that do not exist. May fail with `NotFound`,
+    /// `OverQuota` or `TooLarge` (too many keywords).
     pub async fn copy(
         &self,
         account: AccountId,

@@ -1,5 +1,5 @@
-//! Lists the expunged messages that are still retained, and restores them. Messages that were only moved
-//! within the account, or that have already been restored, are left out.
+//! Lists the expunged messages that are still retained, and restores them. The lists leave out messages that
+//! were only moved within the account, and messages that have already been restored.
 
 use std::collections::BTreeMap;
 

@@ -129,8 +129,8 @@ impl MailStore {
         let (mut filed_octets, mut results) = (0, Vec::with_capacity(deliveries.len()));
         for delivery in deliveries {
             if let Some(earlier) = idempotency::load_result(tx, delivery.operation).await? {
-                // The earlier commit may have had an unknown outcome, in which case the view does not contain
-                // the message.
+                // This delivery was already committed. If that commit reported an unknown outcome, the
+                // mailbox's in-memory view does not contain the message.
                 self.inner.views.mark_stale(mailbox);
                 results.push(Ok(earlier));
                 continue;

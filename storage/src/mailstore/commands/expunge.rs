@@ -60,8 +60,8 @@ impl MailStore {
         }
         let (all, last) = (UidSet::all(), counters.uid_next - 1);
         let wanted = uids.unwrap_or(&all);
-        // If the mailbox is open, its view lists the messages with `\Deleted`, so that the other messages
-        // need not be read.
+        // An open mailbox has an in-memory view, which shows the messages that have `\Deleted`. With the
+        // view, only those messages have to be read.
         let known = match self.inner.views.find(mailbox) {
             Some(view) => Some(marked(&*view.refresh().await?, wanted)),
             None => None,

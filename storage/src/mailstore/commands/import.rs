@@ -1,5 +1,5 @@
-//! Imports messages from other mail servers. Each message is stored only once, however often it is sent,
-//! because the transaction that stores it also records its id.
+//! Imports messages from other mail servers. The transaction that stores a message also records its id, so a
+//! message that is imported several times is stored only once.
 
 use crate::kv::Transaction;
 use crate::kv::key::subspace;

@@ -16,8 +16,8 @@ use crate::types::{AccountId, Flags, MailboxId, MailboxKey, Uid};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Returns the metadata of a message, even if it is expunged, as long as it is retained. `NotFound` if
-    /// there is none.
+    /// Returns the metadata of a message. Also finds expunged messages that are still retained. `NotFound` if
+    /// there is no such message.
     pub async fn record(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<MessageMetadata> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
@@ -123,7 +123,7 @@ impl MailStore {
         paged_stream(uids, step)
     }
 
-    /// Returns the summary of a message, even if it is expunged, as long as it is retained. `None` if the
+    /// Returns the summary of a message. Also finds expunged messages that are still retained. `None` if the
     /// summary must be derived from the body.
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };

@@ -43,8 +43,8 @@ impl Record for LoginHistory {
 }
 
 impl RecentLogin {
-    /// Returns the newest login for each combination of protocol, address and credential, newest first: at
-    /// most [`RECENT_LOGINS`], and none older than [`RECENT_LOGIN_RETENTION`].
+    /// Returns the latest login for each combination of protocol, address and credential, newest first. The
+    /// list has at most [`RECENT_LOGINS`] entries, and none is older than [`RECENT_LOGIN_RETENTION`].
     pub fn newest(mut all: Vec<Self>, now: Timestamp) -> Vec<Self> {
         all.sort_by_key(|login| Reverse(login.at));
         let mut kept: Vec<Self> = Vec::new();

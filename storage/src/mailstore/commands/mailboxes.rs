@@ -45,8 +45,8 @@ fn exists() -> Error {
     Error::Exists("mailbox".into())
 }
 
-/// Rejects names in the namespace that lists the mailboxes of other accounts. A mailbox that the account
-/// created under such a name would be hidden.
+/// Rejects names in the namespace that is reserved for the mailboxes of other accounts. If the account
+/// created its own mailbox there, that mailbox would be hidden.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
         true => Err(Error::Invalid("the name is reserved for mailboxes of other accounts".into())),

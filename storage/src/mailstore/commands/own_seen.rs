@@ -14,8 +14,8 @@ use crate::{Error, Result};
 const ATTEMPTS: usize = 5;
 
 impl MailStore {
-    /// Opens a mailbox with per-user `\Seen` flags. On the user's first open, the messages that have the
-    /// common flag count as seen, so that old mail does not appear as new.
+    /// Opens a mailbox with per-user `\Seen` flags. On the user's first open, these flags are copied from the
+    /// common `\Seen` flags that are stored with the messages, so that old mail does not appear as new.
     pub async fn open_with_own_seen(&self, mailbox: MailboxKey, user: AccountId) -> Result<UserView> {
         let view = self.open(mailbox.account, mailbox.mailbox).await?;
         for attempt in 1..=ATTEMPTS {

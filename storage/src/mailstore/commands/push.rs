@@ -94,8 +94,8 @@ impl MailStore {
         self.inner.db.run_idempotent(write).await
     }
 
-    /// Removes a deleted account from the index. Earlier releases leave the index entry behind when they
-    /// delete an account.
+    /// Removes a deleted account from the index. This is needed because earlier releases leave the index
+    /// entry behind when they delete an account.
     pub async fn forget_push_account(&self, account: AccountId) -> Result<()> {
         self.inner.db.run_idempotent(async |tx| set_indexed(tx, account, false).await).await
     }

@@ -30,9 +30,9 @@ impl MailStore {
         self.prefix(LocalHeaderKey::of(record)).await
     }
 
-    /// Opens messages of one mailbox, in the order given; ascending UIDs are fastest. Short bodies are loaded
-    /// in advance, up to `ahead_octets` (or one body) at a time. If a message cannot be read, the stream
-    /// yields an error for it and continues with the next message.
+    /// Opens messages of one mailbox, in the order given; ascending UIDs are fastest. Short bodies are
+    /// prefetched in batches of up to `ahead_octets`, but a batch always has at least one body. If a message
+    /// cannot be read, the stream yields an error for it and continues with the next message.
     pub fn read_many(
         &self,
         records: &[&MessageMetadata],

@@ -26,8 +26,8 @@ enum Kinds {
 }
 
 impl MailStore {
-    /// Starts the background tasks, which end soon after `stop` is cancelled. Purges run in a task of their
-    /// own, so that they do not delay other work when all purges of a day become due at midnight.
+    /// Starts the background workers, which end soon after `stop` is cancelled. All purges of a day become
+    /// due at midnight. They have a worker of their own, so that they do not delay other work.
     pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
         tasks.spawn(self.clone().work_until(stop.clone(), Kinds::Purges));
         tasks.spawn(self.clone().work_until(stop, Kinds::Others));

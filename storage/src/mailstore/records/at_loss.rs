@@ -1,5 +1,5 @@
-//! Records UIDNEXT of each mailbox during recovery from a data loss. Messages that a lost node stored under
-//! higher UIDs exist nowhere else, so they can be merged later (`crate::standby::AccountMerge`).
+//! Records UIDNEXT of each mailbox during recovery from a data loss. If a lost node stored messages with UIDs
+//! at or above that value, they exist only on that node. `crate::standby::AccountMerge` can merge them later.
 //!
 //! | key | value |
 //! | --- | --- |

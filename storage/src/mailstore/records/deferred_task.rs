@@ -8,7 +8,8 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, KeyWriter};
 use crate::types::{AccountId, MailboxId, MailboxKey};
 
-/// A deferred task. It is stored as a key without further data, except for [`Self::Block`] and [`Self::Renumber`].
+/// A deferred task, which is stored as a key. Only [`Self::Block`] and [`Self::Renumber`] keep data in the
+/// key's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mailstore) enum DeferredTask {
     /// Delete the messages expunged from the mailbox on that day (days since 1970), once the restore window

@@ -64,7 +64,7 @@ pub(in crate::mailstore) fn push_subscriptions(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(7).finish()
 }
 
-/// Holds the incarnation of the process that has locked the account's maildrop.
+/// Holds the `Incarnation` that identifies the process that has locked the account's POP3 maildrop.
 pub(in crate::mailstore) fn maildrop_lock(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(8).finish()
 }
@@ -169,8 +169,8 @@ pub(in crate::mailstore) fn imported(account: AccountId, id: ImportId) -> Bytes 
 /// Returns the keys of one subspace and mailbox with the UIDs `first` to `last`, both included.
 pub(in crate::mailstore) fn uids(space: u8, mailbox: MailboxKey, first: u32, last: u32) -> KeyRange {
     let begin = of_mailbox(space, mailbox).u32(first).finish();
-    // The key of `last` ends with the UID. The additional zero octet makes the exclusive end of the range
-    // include that key.
+    // The end of a range is exclusive. Append a zero octet to the key of `last`, so that the range includes
+    // that key.
     KeyRange::new(begin, of_mailbox(space, mailbox).u32(last).u8(0).finish())
 }
 
@@ -202,7 +202,8 @@ pub(in crate::mailstore) fn outline_head(mailbox: MailboxKey) -> Bytes {
     of_mailbox(subspace::OUTLINE, mailbox).u8(0).finish()
 }
 
-/// Holds the random mark of the writer that is rewriting the checkpoint in several transactions.
+/// Holds a random value that identifies the current writer while a checkpoint is rewritten in several
+/// transactions.
 pub(in crate::mailstore) fn outline_writer(mailbox: MailboxKey) -> Bytes {
     of_mailbox(subspace::OUTLINE, mailbox).u8(2).finish()
 }

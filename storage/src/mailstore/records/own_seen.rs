@@ -51,7 +51,8 @@ impl OwnSeenState {
     }
 }
 
-/// Messages of a block that have adjacent UIDs and the same state. Messages outside all runs are unseen.
+/// A run of messages in a block that have adjacent UIDs and the same state. A message that is not in any run
+/// is unseen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenRun {
     /// Offset of the first UID within the block.

@@ -1,4 +1,5 @@
-//! Collects the words of messages, and encodes them as the word table of a part.
+//! Collects the words of messages and encodes them as a word table. The search index is divided into parts,
+//! and each part has one word table.
 
 use std::collections::HashMap;
 

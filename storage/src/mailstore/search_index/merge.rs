@@ -32,8 +32,8 @@ impl MailStore {
     /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
     /// expunged messages. Such a part must be rewritten.
     pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
-        // Compare whole days, as the list of due mailboxes does. A mailbox becomes due at midnight, so with
-        // exact times its part could still be a few hours too young to be rewritten.
+        // Compare whole days, because a mailbox becomes due for indexing at midnight. If exact times were
+        // compared, the part could at that moment still be a few hours too young to be rewritten.
         if part.record.written_at.day() + INDEX_EXPUNGED_DAYS > self.inner.db.now().await?.day() {
             return Ok(false);
         }

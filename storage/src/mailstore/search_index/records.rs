@@ -36,7 +36,7 @@ impl Record for PartRecord {
     const VERSION: u8 = 1;
 }
 
-/// `x s`: every mailbox was listed as due for this version of the text extraction.
+/// `x s`: the version of the text extraction for which all mailboxes have been scheduled for indexing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ScheduledRecord {
     pub(in crate::mailstore) text_version: u8,

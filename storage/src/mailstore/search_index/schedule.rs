@@ -1,7 +1,7 @@
-//! The lists of mailboxes that are due for indexing. A commit lists its mailbox only once per
-//! [`INDEX_DUE_MESSAGES`] messages, so that the index adds almost no work to deliveries. Mailboxes with new
-//! documents are in a list of their own, because the text of documents can be searched only through the
-//! index.
+//! The lists of mailboxes that are due for indexing. A mailbox is added only once per [`INDEX_DUE_MESSAGES`]
+//! new messages, so that the index adds almost no work to deliveries. Mailboxes that have received messages
+//! with attached documents are in a list of their own, because the text of documents can be searched only
+//! through the index.
 
 use bytes::Bytes;
 

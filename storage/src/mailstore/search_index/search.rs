@@ -39,8 +39,9 @@ pub struct IndexAnswer {
 }
 
 impl MailStore {
-    /// Looks up texts in the `wanted` messages of a mailbox. The messages of a part that cannot be read are
-    /// reported as not covered. A damaged or missing part is removed, so that its messages are indexed again.
+    /// Looks up texts in the `wanted` messages of a mailbox. If a part of the index cannot be read, its
+    /// messages are left out of [`IndexAnswer::covered`]. A damaged or missing part is also removed, so that
+    /// its messages are indexed again.
     pub async fn search_index(
         &self,
         mailbox: MailboxKey,

@@ -133,7 +133,7 @@ impl WordTable {
         self.words.len() + self.postings.len() + lists + self.messages.len() * size_of::<IndexedMessage>()
     }
 
-    /// Returns the messages in which a single section contains all terms of the pattern.
+    /// Returns the messages that have all terms of the pattern in the same section (header or body).
     pub(in crate::mailstore) fn find(&self, pattern: &SearchPattern) -> Result<Candidates> {
         let count = self.messages.len();
         let mut found = Candidates { in_header: DocSet::all(count), in_body: DocSet::all(count) };

@@ -1,5 +1,6 @@
-//! Divides a text into words. A needle is divided in the same way, and its words are looked up among the
-//! words of the text. The definition of a letter affects only the size of the index, never the matches.
+//! Divides a text into words. A needle (the text searched for) is divided in the same way, and its words are
+//! looked up among the words of the text. Which characters count as letters therefore affects only the size
+//! of the index. It never changes which messages match.
 
 use std::ops::Range;
 

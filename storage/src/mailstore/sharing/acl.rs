@@ -12,8 +12,7 @@ use crate::{Error, Result};
 /// The user or users to which an entry applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Grantee {
-    /// One account. It is named by its id because an id, unlike an address, is never reused after the account
-    /// is deleted.
+    /// One account, identified by its id. The address of a deleted account can be reused, but its id cannot.
     Account(AccountId),
     /// Every account in the domain of the mailbox's owner.
     Domain,

@@ -1,5 +1,5 @@
-//! Reads and writes access control lists within a transaction, and maintains the index of the users that they
-//! name.
+//! Reads and writes access control lists within a transaction. Also maintains an index from each user to the
+//! lists that name that user.
 
 use bytes::Bytes;
 

@@ -1,6 +1,6 @@
-//! Preserves effective rights when mailboxes are renamed or deleted. If a mailbox would afterwards inherit
-//! from a different superior, it gets its own access control list. Moving a mailbox must not expose it to
-//! other users.
+//! Preserves effective rights when mailboxes are renamed or deleted, because moving a mailbox must not expose
+//! it to other users. If a mailbox would afterwards inherit its rights from a different superior, it gets an
+//! access control list of its own.
 
 use std::collections::HashSet;
 

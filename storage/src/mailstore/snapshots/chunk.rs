@@ -11,8 +11,8 @@ use crate::types::{Flags, SystemFlag};
 /// A chunk with fewer messages than this is merged with a neighbour when a snapshot is built.
 const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 
-/// A chunk keeps its runs if they contain at least this many messages on average. The runs then add at most
-/// an eighth to the chunk's memory.
+/// A chunk also keeps its messages in run-length form ([`Run`]) if the runs contain at least this many
+/// messages on average. The runs then add at most an eighth to the chunk's memory.
 const LONG_RUN_MESSAGES: usize = 16;
 
 /// Messages in order of UID, as columns of equal length.
@@ -74,8 +74,8 @@ impl Columns {
 /// Consecutive messages of a snapshot. A snapshot never contains an empty chunk.
 #[derive(Debug)]
 pub(in crate::mailstore) struct Chunk {
-    /// If not set, it is computed from `runs` on first use, because opening a mailbox needs only the totals
-    /// of its chunks.
+    /// The messages as columns. If not set, they are computed from `runs` on first use. This can wait because
+    /// opening a mailbox needs only the totals of its chunks.
     columns: OnceLock<Columns>,
     runs: Box<[Run]>,
     messages: u32,

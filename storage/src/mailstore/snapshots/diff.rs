@@ -1,5 +1,6 @@
-//! Compares two snapshots. Computes what to report to a client that knows the older one, and builds a
-//! snapshot that hides expunges (RFC 9051 §7.5.1). Skips chunks that both snapshots share.
+//! Compares two snapshots, skipping the chunks that they share. Computes what to report to a client that
+//! knows the older snapshot. Also builds a snapshot that still contains the expunged messages, for commands
+//! that must not report expunges (RFC 9051 §7.5.1).
 
 use std::cmp::Ordering;
 use std::sync::Arc;

@@ -11,13 +11,13 @@ use crate::mailstore::records::change_log::RangeChange;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::types::ModSeq;
 
-// A table is rebuilt when its number of flag sets exceeds twice the number of messages plus this constant.
+// The table of flag sets is rebuilt when it has more than `2 * messages + SPARE_FLAG_SETS` entries.
 const SPARE_FLAG_SETS: usize = 1024;
 
 /// Changes with the MODSEQ of their commit, ascending.
 pub(in crate::mailstore) type Changes = Vec<(u64, RangeChange)>;
 
-/// Applies one commit. The snapshot's HIGHESTMODSEQ must be the one that the commit started from.
+/// Applies one commit. The snapshot's HIGHESTMODSEQ must equal the mailbox's HIGHESTMODSEQ before the commit.
 pub(in crate::mailstore) fn apply_commit(snapshot: &Snapshot, push: CommitDelta) -> Arc<Snapshot> {
     let keywords = push.keywords.unwrap_or_else(|| Arc::clone(&snapshot.keywords));
     let modseq = push.to;

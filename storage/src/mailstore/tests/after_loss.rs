@@ -1,4 +1,4 @@
-//! Recovery after data loss: no id is assigned twice, and clients are not left relying on lost changes.
+//! Recovery after data loss: no id is assigned twice, and clients that saw lost changes must resynchronize.
 
 use super::*;
 use crate::kv::data_loss;

@@ -260,7 +260,7 @@ async fn abandoned_bulk_insert_is_rolled_back() {
     house.check().await;
 }
 
-/// The error is temporary, so senders keep their mail and retry.
+/// A mailbox that has used up its UIDs returns a temporary error, so senders keep their mail and retry.
 #[tokio::test]
 async fn mailbox_without_uids_refuses_mail_for_now() {
     let house = Fixture::new().await;

@@ -29,7 +29,7 @@ pub(super) type Mailboxes = [Naive; 3];
 /// Index of the mailbox that is deleted and created again.
 pub(super) const LAST: usize = 2;
 
-/// Octets of a summary that makes [`LARGE`] messages too large for one transaction.
+/// Size of a summary in octets. A batch of [`LARGE`] messages with such summaries exceeds one transaction.
 pub(super) const LARGE_SUMMARY_OCTETS: usize = 60_000;
 pub(super) const LARGE: usize = SINGLE_COMMIT_OCTETS / LARGE_SUMMARY_OCTETS + 5;
 

@@ -1,5 +1,5 @@
-//! Runs random commands of clients on two nodes, one by one and two at a time, and compares the stores with a
-//! naive model. At the end, nothing may be left of deleted messages.
+//! Runs random client commands on two nodes, either singly or in concurrent pairs, and compares the stores
+//! with a naive model. At the end, checks that the purge leaves no data of deleted messages.
 
 use std::sync::Arc;
 use std::time::Duration;

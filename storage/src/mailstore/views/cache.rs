@@ -155,8 +155,8 @@ impl ViewCache {
     }
 }
 
-// Deltas may arrive slightly out of order. If a delta is still missing after a yield, the store is read, so
-// that sessions in IDLE are notified.
+// The deltas of commits may arrive slightly out of order, so this function first yields to other tasks. If a
+// delta is still missing then, it updates the view from the store, so that sessions in IDLE are notified.
 fn catch_up_soon(view: Arc<View>) {
     let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
     runtime.spawn(async move {

@@ -66,7 +66,7 @@ impl LoadedSeen {
         Ok(())
     }
 
-    /// Returns the user's snapshot if it differs from the snapshot that was derived last.
+    /// Derives the user's snapshot from `common`. Returns `None` if nothing has changed since the last call.
     pub(super) fn derive(&mut self, common: Arc<Snapshot>) -> Option<Arc<Snapshot>> {
         let modseq = self.state.modseq;
         let is_same = |(known, at): &(Arc<Snapshot>, u64)| Arc::ptr_eq(known, &common) && *at == modseq;

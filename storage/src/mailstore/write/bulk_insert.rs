@@ -146,8 +146,8 @@ impl MailStore {
     ) -> Result<BulkInsert> {
         self.roll_back_abandoned(mailbox).await?;
         let _turn = self.inner.locks.lock(mailbox).await;
-        // Read the clock once, so that every run of the closure writes the same reservation. This matters
-        // because it may remain unknown which run was committed.
+        // Read the clock once, so that every attempt of the transaction writes the same reservation. After a
+        // commit with an unknown outcome, there may be no way to tell which attempt was committed.
         let since = self.inner.db.now().await?;
         let reserve = async |tx: &mut Transaction| {
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
@@ -155,8 +155,8 @@ impl MailStore {
                 return Err(Error::Overloaded("a bulk insert into this mailbox is in progress".into()));
             }
             let count = u32::try_from(messages).ok();
-            // The gap between UIDNEXT and the reserved UIDs shrinks as the mailbox runs out of UIDs, so that
-            // large copies do not use up the remaining UIDs.
+            // Leave a gap between UIDNEXT and the reserved UIDs, so that deliveries can continue. The gap
+            // shrinks as the mailbox runs out of UIDs, so that large copies do not use up the remaining UIDs.
             let gap = ((u32::MAX - edit.counters.uid_next) >> 16).clamp(1_024, BULK_INSERT_UID_GAP);
             let first_uid = edit.counters.uid_next.checked_add(gap);
             let fits = first_uid.zip(count).filter(|(first, count)| first.checked_add(*count + 1).is_some());
@@ -245,10 +245,10 @@ impl MailStore {
         Ok(())
     }
 
-    /// Rolls back a bulk insert in three steps. First it disowns the bulk insert, so that the insert can no
-    /// longer be filled or published. Then it deletes the messages, and finally it releases the UIDs. Does
-    /// nothing if the mailbox has a different reservation by now, because the old reservation's UIDs may then
-    /// belong to published messages.
+    /// Rolls back a bulk insert in three steps. First it clears the owner of the UID reservation, so that the
+    /// insert can no longer be filled or published. Then it deletes the messages, and finally it releases the
+    /// UIDs. Does nothing if the mailbox has a different reservation by now, because the old reservation's
+    /// UIDs may then belong to published messages.
     pub(in crate::mailstore) async fn roll_back_bulk_insert(
         &self,
         mailbox: MailboxKey,

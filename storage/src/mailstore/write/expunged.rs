@@ -17,8 +17,8 @@ pub(in crate::mailstore) struct ExpungeInfo {
     pub(in crate::mailstore) moved: bool,
 }
 
-/// Moves a message's record and its reference to the body from the subspace of messages (`M`) to that of
-/// expunged messages (`Y`). The summary stays where it is.
+/// Moves a message's record from the subspace `M` (messages) to the subspace `Y` (expunged messages). The
+/// reference to the body moves with the record. The summary stays where it is.
 pub(in crate::mailstore) fn retain_expunged(
     tx: &mut Transaction,
     bodies: &BodyStore,

@@ -63,8 +63,8 @@ impl KeywordTableEdit {
         Arc::make_mut(table).encode_flags(flags)
     }
 
-    /// Writes the table if it grew. Returns the table whenever it was loaded, even if it is unchanged,
-    /// because an earlier commit may have added keywords that no view has seen yet.
+    /// Writes the table if it grew. Returns the table if this transaction has read it. An unchanged table is
+    /// returned too, because an earlier commit may have added keywords that no view has seen yet.
     pub(in crate::mailstore) fn save(
         self,
         tx: &mut Transaction,
@@ -281,7 +281,8 @@ impl MailboxEdit {
             tx.set(DeferredTask::Outline { mailbox }.key(), Bytes::new());
         }
         if self.counters.needs_new_uids() {
-            // Unlike `set`, `max` with 0 keeps the value of a task that has already begun.
+            // If renumbering has already begun, the task's value is the id of the new mailbox. `set` would
+            // overwrite that id, but `max` with 0 keeps it.
             tx.max(DeferredTask::Renumber { mailbox }.key(), 0);
         }
         schedule_after_commit(tx, mailbox, (self.before.uid_next, self.counters.uid_next));

@@ -1,6 +1,6 @@
-//! The outbox has one key per mailbox commit. It is meant for readers that follow all mailboxes, such as a
-//! standby, a push service or a search index. Nothing is written until a reader registers, and no such reader
-//! exists yet.
+//! The outbox is an optional log with one key per mailbox commit. It is meant for readers that follow all
+//! mailboxes, such as a standby, a push service or a search index. It is written only after a reader has
+//! registered. No such reader exists yet, so the outbox is currently unused.
 
 use std::sync::atomic::Ordering;
 
