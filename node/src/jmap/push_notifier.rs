@@ -64,8 +64,8 @@ impl Notifier {
             let watch = watch.ok().flatten();
             let changed = async {
                 match watch {
-                    // A watch fails if the cluster node (a voter) that serves it fails, or if there are too many
-                    // watches.
+                    // A watch fails if the cluster node (a voter) that serves it fails, or if there are too
+                    // many watches.
                     Some(watch) => {
                         if watch.await.is_err() {
                             sleep(limits::PUSH_RETRY_FIRST).await;
