@@ -19,7 +19,7 @@ const BODY_OCTETS: usize = 2_048;
 const LOG_FILE_OCTETS: u64 = (32 << 20) / 10;
 /// Number of bodies per transaction while the store is being filled.
 const BATCH: u64 = 1_000;
-/// Number of writers during the measurement. Each commits every 20 ms.
+/// Number of writers during the measurement. Each writer commits every 20 ms.
 const WRITERS: u64 = 10;
 /// Duration of the measurement.
 const MEASURED: Duration = Duration::from_secs(240);

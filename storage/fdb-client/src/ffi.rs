@@ -36,7 +36,7 @@ impl LoadedLibrary {
 
     /// Returns the newest API version that the library supports.
     pub(crate) fn api_version(&self) -> i32 {
-        // SAFETY: may be called at any time, and the library is loaded.
+        // SAFETY: the library is loaded, and this function may be called at any time.
         unsafe { (self.functions.fdb_get_max_api_version)() }
     }
 

@@ -23,8 +23,8 @@ pub(super) struct CopiedObjects {
 }
 
 impl CopiedObjects {
-    /// Reads which objects were copied by the last backup and by an unfinished one. Aborts the multipart
-    /// uploads of the unfinished backup.
+    /// Reads which objects were copied by the last backup and, if there is one, by an unfinished backup.
+    /// Aborts the multipart uploads of the unfinished backup.
     pub(super) async fn load(
         source: Arc<ObjectClient>,
         target: &BackupTarget,

@@ -18,9 +18,9 @@ struct Needed {
     objects: HashSet<ObjectName>,
 }
 
-/// Deletes the backups that the rule does not keep, then the objects that only deleted or unfinished backups
-/// needed. Must not run while a backup is being made. If a remaining backup cannot be read, nothing that it
-/// may need is deleted.
+/// Deletes the backups that the retention rule `keep` does not cover. Then deletes the objects that were
+/// needed only by deleted or unfinished backups. Must not run while a backup is being made. If a remaining
+/// backup cannot be read, nothing that it may need is deleted.
 pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
     let times = target.times().await?;
     let kept = keep.select(&times);

@@ -16,8 +16,8 @@ pub(crate) enum CopiedBody {
     New(DomainId),
 }
 
-/// Reads a message from the other stores and prepares to add it to the installation. If the message needs a
-/// new body, that body is written to `bodies`.
+/// Reads a message from a backup or a former primary region and prepares to add it to the installation. If
+/// the message needs a new body, that body is written to `bodies`.
 pub(crate) async fn copy(
     (mail, their_bodies): (&MailStore, &BodyStore),
     record: &MessageMetadata,

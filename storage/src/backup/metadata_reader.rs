@@ -66,7 +66,7 @@ impl MetadataReader {
     }
 }
 
-/// Returns the next pairs. Also hands the scan back, unless it has ended.
+/// Returns the next pairs and, unless the scan has ended, the scan for the next call.
 fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
     let (mut pairs, mut octets) = (Vec::new(), 0);
     while octets < BACKUP_PAGE_OCTETS && pairs.len() < BACKUP_PAGE_PAIRS {

@@ -15,12 +15,12 @@ pub(super) struct MessageCopy {
     pub(super) body: BodyId,
     pub(super) date: Timestamp,
     pub(super) size_octets: u64,
-    /// Whether this message may have been moved here. If so, it may match a message that the backup has in
-    /// another mailbox. False in the trash, since messages there count as deleted.
+    /// Whether this message may have been moved to its current mailbox. If so, it may match a message that
+    /// the backup has in another mailbox. False for messages in the trash, since they count as deleted.
     pub(super) may_have_moved: bool,
 }
 
-/// Messages that were not matched by their body.
+/// Messages for which `match_bodies` found no counterpart with the same body.
 #[derive(Debug, Default)]
 pub(super) struct Unmatched {
     /// Unmatched messages of the backup.

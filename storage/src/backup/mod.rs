@@ -1,4 +1,4 @@
-//! Online backups of an installation in another bucket or folder, and restore from them.
+//! Backs up a running installation to another bucket or folder, and restores from such backups.
 //!
 //! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
 //! metadata is cut into pieces that are named by a hash of their content, so that each backup writes only the

@@ -62,11 +62,11 @@ pub(super) struct Manifest {
     /// read the backup.
     pub(super) data_format: DataFormat,
     pub(super) summary: BackupSummary,
-    /// Id of the list of the mail database's pieces.
+    /// Id of the index (a `TableIndex`) of the table that holds the mail database.
     pub(super) mail: BlobId,
-    /// Id of the list of the directory database's pieces.
+    /// Id of the index of the table that holds the directory database.
     pub(super) directory: BlobId,
-    /// Id of the list of pieces for the table of body objects.
+    /// Id of the index of the table that lists the body objects.
     pub(super) objects: BlobId,
 }
 

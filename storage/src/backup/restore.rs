@@ -70,7 +70,7 @@ pub struct AccountRestore<'a> {
     pub mail: &'a MailStore,
     /// The installation's message bodies.
     pub bodies: &'a BodyStore,
-    /// Receives the number of messages that were compared or restored.
+    /// Progress callback. Receives the number of messages that were compared or restored.
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
@@ -82,7 +82,8 @@ struct Folder {
     now: Option<MailboxId>,
 }
 
-/// The state of a backed-up message that does not share its body with any current message of the account.
+/// Whether a message of the backup must be restored. Determined only for messages that do not share their
+/// body with any current message of the account.
 enum MessageState {
     Missing,
     /// An earlier restore has already added the message.
@@ -135,8 +136,8 @@ impl AccountRestore<'_> {
         Ok(totals)
     }
 
-    /// Returns the account as it is in the backup, and as it is now. Its address may have changed since the
-    /// backup.
+    /// Returns the account as stored in the backup and, if it still exists, the current account. The two may
+    /// have different addresses, since an account can be renamed after the backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
         // The backup may come from another installation, in which the same ids belong to different accounts.
         let same_in = async |directory: &Directory, account: &Account| {

@@ -35,9 +35,9 @@ pub struct BackupSource {
 /// Progress of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupProgress {
-    /// Keys read so far.
+    /// Number of metadata keys read so far.
     Keys(u64),
-    /// Objects that the target has so far.
+    /// Number of objects that exist in the target so far.
     Objects(u64),
 }
 

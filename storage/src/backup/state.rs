@@ -29,7 +29,7 @@ pub(super) fn upload(name: ObjectName) -> Bytes {
     name.append_to(writer(b'm')).finish()
 }
 
-/// Returns the object in a `k m` or `k o` key.
+/// Returns the object name that is encoded in a `k m` or `k o` key.
 pub(crate) fn object_of(key: &[u8]) -> Result<ObjectName> {
     let mut reader = KeyReader::new(key, subspace::BACKUP)?;
     reader.u8()?;

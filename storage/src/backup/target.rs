@@ -32,7 +32,7 @@ const METADATA: &str = "metadata";
 const BACKUPS: &str = "backups";
 const UNFINISHED: &str = "unfinished";
 const MARKER: &str = "backup";
-/// Start of the marker. The id of the installation follows.
+/// Prefix of the text in the marker object `backup`. The id of the installation follows it.
 const MARKER_START: &str = "sterna backup of ";
 
 /// A bucket or folder with backups. Cheap to clone.
@@ -88,9 +88,9 @@ impl BackupTarget {
         self.bucket.name()
     }
 
-    /// Checks that the target belongs to this installation, and writes the marker to an empty target.
-    /// `Invalid` if the target has other content. `is_known` means that the target should already contain
-    /// backups. A missing marker is then `Invalid` too.
+    /// Checks that the target belongs to this installation, and writes the ownership marker if the target is
+    /// empty. Fails with `Invalid` if the target has other content. If `is_known` is true, the target should
+    /// already contain backups, so a missing marker also fails with `Invalid`.
     pub(super) async fn claim(&self, installation: [u8; 16], is_known: bool) -> Result<()> {
         let name = self.name();
         let expected = format!("{MARKER_START}{}", BodyId(installation));

@@ -26,7 +26,7 @@ const LOOKED_EVERY: Duration = Duration::from_secs(5);
 /// First delay after a failed packing run. The delay doubles with each failure, and has jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Longest delay after a failed packing run. Once the object store has recovered, packing resumes within this
-/// time. It resumes earlier if another request notices the recovery.
+/// time. It resumes earlier if an unrelated request shows that the object store has recovered.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// A failed packing run.
@@ -34,8 +34,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(30);
 pub(super) struct PackFailure {
     /// Delay before the next run, without jitter. Ends early if the object store recovers.
     pub(super) pause: Duration,
-    /// Counts of failed requests at the start of the run. Any request that failed later may be the cause of
-    /// the run's failure.
+    /// The counters of failed object store requests, as they were when the run started. Any request that
+    /// failed after that point may have caused the run to fail.
     pub(super) known_failures: Failures,
 }
 

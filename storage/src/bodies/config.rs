@@ -13,8 +13,8 @@ pub struct BodyStoreConfig {
     /// Longest body, in octets, that is committed with the metadata and packed later. A longer one is
     /// streamed to an object of its own.
     pub staging_octets: usize,
-    /// While the object store is unavailable, long bodies (above `staging_octets`) are stored in the
-    /// metadata. This is the limit on their total size, in octets. Beyond it, writing a long body fails with
+    /// Limit on the total size, in octets, of the long bodies (above `staging_octets`) that are stored in
+    /// the metadata while the object store is unavailable. Beyond this limit, writing a long body fails with
     /// `DiskFull`; short bodies are still staged.
     pub max_fallback_octets: u64,
     /// A segment is written once this many octets are staged.

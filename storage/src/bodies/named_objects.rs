@@ -47,9 +47,9 @@ pub(crate) fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     }
 }
 
-/// Returns whether the metadata knows an object: a record names it, it is being uploaded, or it is scheduled
-/// for deletion. Names are never reused, so an object that was known earlier and is unknown now has been
-/// deleted.
+/// Returns whether an object is known to the metadata. An object is known if a record refers to it, if it is
+/// being uploaded, or if it is scheduled for deletion. Names are never reused, so an object that was known
+/// earlier and is unknown now has been deleted.
 pub(crate) async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     let record = match name {
         ObjectName::Segment(id) => keys::segment(id),

@@ -45,8 +45,8 @@ impl RecoverableBody {
         self.entry.header.size
     }
 
-    /// Returns the owners of the body when it was packed. Empty if the object was written before the body's
-    /// record.
+    /// Returns the owners that the body had when it was packed. Empty if the object was written before the
+    /// body's record was committed, because the body had no owners yet.
     pub fn owners(&self) -> &[Owner] {
         &self.entry.owners
     }

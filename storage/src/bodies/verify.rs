@@ -64,7 +64,7 @@ pub enum Problem {
         /// The message or queue entry.
         owner: Owner,
     },
-    /// A body has no references, but garbage collection does not know about it: space is wasted.
+    /// A body has no references, but is not a candidate for garbage collection: space is wasted.
     Unreferenced {
         /// The body.
         body: BodyId,
@@ -268,7 +268,8 @@ enum BodyCheckResult {
 }
 
 impl BodyCheck<'_> {
-    /// Checks one body. Reports a problem only if the body's record did not change during the check.
+    /// Checks one body. Reports a problem only if the body's record did not change during the check, since a
+    /// body that was moved or deleted meanwhile may only seem damaged.
     async fn body(self, key: Bytes, mut value: Bytes) -> Result<BodyCheckResult> {
         let id = keys::body_of(&key)?;
         loop {
@@ -332,7 +333,7 @@ impl BodyCheck<'_> {
         }
     }
 
-    /// Returns whether the body has no reference and garbage collection does not know about it.
+    /// Returns whether the body has no reference and is not a candidate for garbage collection either.
     async fn is_leaked(&self, id: BodyId) -> Result<bool> {
         let one = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
         let mut tx = self.bodies.inner.db.begin();

@@ -9,7 +9,7 @@ pub struct CertificateId(pub(super) [u8; 32]);
 /// A certificate from the authority.
 #[derive(Debug, Clone)]
 pub struct IssuedCertificate {
-    /// Names in the certificate: host names, with `*.` for all subdomains, and IP addresses.
+    /// Host names and IP addresses in the certificate. A host name that starts with `*.` is a wildcard.
     pub names: Vec<String>,
     /// Certificate chain in PEM, leaf first.
     pub chain: String,

@@ -63,8 +63,8 @@ impl CertificateStore {
         Ok((certificates, changed))
     }
 
-    /// Stores a certificate, replacing any certificate for the same names. Also deletes the record of its
-    /// failed orders, and all certificates that have expired by `now` (wall clock).
+    /// Stores a certificate, replacing any certificate for the same names. Also deletes the record of failed
+    /// orders for these names, and deletes all certificates that have expired by `now` (wall clock).
     pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
         let id = new.id();
         let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());

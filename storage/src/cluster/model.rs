@@ -62,7 +62,7 @@ pub struct Node {
     pub joined: Timestamp,
     /// When it was removed. Other nodes do not accept a removed node.
     pub removed: Option<Timestamp>,
-    /// Highest data format that its release reads.
+    /// Highest data format that the release running on this node can read.
     pub data_format: DataFormat,
     /// Its region, its mail hosts, and whether it is a frontend.
     pub site: Site,

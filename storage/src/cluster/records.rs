@@ -105,12 +105,12 @@ pub(super) fn cluster_key() -> Bytes {
     below(CLUSTER).finish()
 }
 
-/// Highest node id ever assigned.
+/// Key that stores the highest node id ever assigned.
 pub(super) fn last_node_key() -> Bytes {
     below(LAST_NODE).finish()
 }
 
-/// The region of the voters.
+/// Key that stores the primary region, which is the region of the Raft voters.
 pub(super) fn primary_region_key() -> Bytes {
     below(PRIMARY_REGION).finish()
 }

@@ -48,7 +48,7 @@ pub struct TrustedNode {
     pub key: Fingerprint,
     /// Expiry of the certificate that it will get.
     pub certified_until: Timestamp,
-    /// Highest data format that its release reads.
+    /// Highest data format that the release running on this node can read.
     pub data_format: DataFormat,
     /// Whether it is a frontend.
     pub is_frontend: bool,
@@ -170,8 +170,8 @@ impl Roster {
         self.database.run_once(OperationId::random(), withdraw).await
     }
 
-    /// Checks whether [`Roster::add_node`] would accept this token and key; `Invalid` if not. Changes
-    /// nothing.
+    /// Checks that [`Roster::add_node`] would accept this token and key, without adding a node. Fails with
+    /// `Invalid` if they would be rejected.
     pub async fn check_token(&self, token: &JoinSecret, key: &Fingerprint, now: Timestamp) -> Result<()> {
         let (hash, operation) = (token.hash(), admission_operation(token, key));
         let check = async |tx: &mut Transaction| match idempotency::load_result::<u64>(tx, operation).await? {
@@ -260,9 +260,9 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// After a data loss, removes all nodes that are not in `kept`. `kept` lists the nodes that hold this
-    /// database. The other nodes may still hold state from lost commits, and may have ids that are no longer
-    /// in the store. Call this before serving any node.
+    /// Removes all nodes that are not in `kept`, which lists the nodes that hold this database. Call this
+    /// after a data loss, before serving any node. The other nodes must be removed because they may still
+    /// hold state from lost commits, and may have ids that are no longer in the store.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Cluster).await? else { return Ok(()) };

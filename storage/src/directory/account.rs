@@ -100,8 +100,8 @@ impl Directory {
         self.account(id).await?.ok_or_else(|| missing(&account.address))
     }
 
-    /// Changes an account. Id, domain, address, mail group, creation time and session epoch keep their
-    /// values, even if `update` changes them.
+    /// Changes an account by calling `update` on it. Changes to the id, domain, address, mail group, creation
+    /// time and session epoch are ignored.
     pub async fn update_account(
         &self,
         id: AccountId,
@@ -251,8 +251,8 @@ pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
 }
 
 /// Assigns an address of the domain to an account, alias or group, and returns the affected cache key.
-/// `Exists` if the address is in use. If the address is a relay recipient (its mailbox is on another server),
-/// that record is replaced.
+/// `Exists` if an account, alias or group already has the address. If the address is a relay recipient (its
+/// mailbox is on another server), that record is replaced.
 pub(super) async fn claim_address(
     tx: &mut Transaction,
     domain: DomainId,

@@ -52,7 +52,8 @@ impl Directory {
         .await
     }
 
-    /// Returns the alias with exactly this address. The address may also use an alias domain.
+    /// Returns the alias for this address, ignoring case. The address may use the domain's own name or an
+    /// alias domain.
     pub async fn alias(&self, address: &Address) -> Result<Option<Alias>> {
         let lookup = self.lookup();
         let record = match lookup.domain_id(address.domain()).await? {

@@ -18,8 +18,8 @@ use crate::{Error, Result, limits};
 /// An additional password of an account, for use by one program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppPassword {
-    /// Hash of the password. Older releases would ignore a password's restrictions. A restricted password is
-    /// therefore hashed differently, so that those releases do not find it.
+    /// Hash of the password. A password with restrictions is hashed differently, so that older releases do
+    /// not find it. They would otherwise accept the password and ignore its restrictions.
     pub id: [u8; 16],
     /// Name that the password's owner has chosen, such as the name of a phone.
     pub name: String,
@@ -67,8 +67,8 @@ pub(super) struct AppPasswordRecord {
     protocols: Vec<String>,
     #[serde(default)]
     expires: Option<Timestamp>,
-    /// Used instead of `scram` if the password has restrictions. Older releases ignore restrictions, and
-    /// would accept keys in `scram` everywhere.
+    /// Used instead of `scram` if the password has restrictions. Older releases ignore restrictions: if the
+    /// keys were in `scram`, those releases would accept the password in every protocol.
     #[serde(default)]
     restricted_scram: Option<ScramKeys>,
     /// Whether the account's sessions were ended after this password expired.

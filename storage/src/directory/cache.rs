@@ -1,5 +1,5 @@
-//! Caches lookups of the directory, with a limit on memory. The change log invalidates entries, so cached
-//! entries are used only if this node has read the log recently.
+//! Caches lookups of the directory, with a limit on memory. A node learns which entries are stale by reading
+//! the directory's change log. Cached entries are therefore used only if this node has read the log recently.
 
 use std::future::Future;
 use std::sync::Arc;

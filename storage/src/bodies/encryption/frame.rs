@@ -25,7 +25,7 @@ const ZSTD: u8 = 1;
 const ZSTD_LEVEL: i32 = 1;
 /// Shorter frames are not compressed: zstd's header costs more than it saves.
 const COMPRESS_FROM_OCTETS: usize = 64;
-/// Number of frames stored raw after an incompressible one, before compression is tried again.
+/// After an incompressible frame, this many frames are stored uncompressed. Then compression is tried again.
 const RAW_FRAMES_AFTER_MISS: u32 = 7;
 
 thread_local! {

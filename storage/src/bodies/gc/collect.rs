@@ -74,9 +74,9 @@ impl BodyStore {
     }
 }
 
-/// Deletes the body if it has no reference, and returns whether it was deleted. In either case the body stops
-/// being a candidate, unless its record is `Corrupt`. If a deleted body has an object of its own, that object
-/// is kept for `delay`.
+/// Deletes the body if it has no reference, and returns whether it was deleted. Deleted or not, the body is
+/// removed from the candidates for deletion, unless its record is `Corrupt`. If a deleted body has an object
+/// of its own, that object is kept for `delay`.
 async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) -> Result<bool> {
     // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
     // meanwhile.

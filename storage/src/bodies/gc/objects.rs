@@ -111,9 +111,9 @@ fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject
     read.inspect_err(told).ok()
 }
 
-/// Marks an expired upload as abandoned, and returns whether it was marked. If the object is a segment that
-/// already has a segment record, packing was interrupted just before its last step. In that case only the
-/// upload's record is removed.
+/// Marks an expired upload as abandoned, and returns whether it was marked. A segment that already has a
+/// segment record is an exception: packing was interrupted just before its last step, so the segment is kept
+/// and only the record of its upload is removed.
 async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     if !is_uploading(tx, name).await? {
         return Ok(false);

@@ -23,8 +23,9 @@ const LONGEST_RUN: Duration = Duration::from_secs(60);
 /// Records that an object has no references any more, and is to be kept for `delay`.
 ///
 /// While any node runs the first release, the object is recorded in that release's format. Such a node
-/// deletes the object one hour (or its own configured delay) after the recorded time, which may be much
-/// sooner than `delay`. The recorded time is therefore the end of `delay`, not the current time.
+/// deletes the object one hour (or its own configured delay) after the recorded time. That wait may be much
+/// shorter than `delay`. To keep the object long enough, the end of `delay` is recorded instead of the
+/// current time.
 pub(super) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, delay: Duration) -> Result<()> {
     let now = tx.now().await?;
     if tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {

@@ -57,8 +57,8 @@ fn must(holds: bool, what: &str) -> Result<(), Failure> {
 
 impl ObjectClient {
     /// Checks the bucket's owner and features. Fails with `Invalid` for a problem that only an operator can
-    /// fix, and with `Unavailable` if the check must be retried later. Returns `None` for a folder, which has
-    /// all features.
+    /// fix, and with `Unavailable` if the check must be retried later. Returns `None` for a folder, because a
+    /// folder has all required features and is not tested.
     pub(crate) async fn check(&self) -> Result<Option<BucketReport>> {
         self.verify_owner().await?;
         let Some(remote) = &self.bucket.remote else { return Ok(None) };

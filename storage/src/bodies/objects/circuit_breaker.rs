@@ -9,8 +9,9 @@ use tokio::time::Instant;
 
 /// After retries are exhausted, interactive callers fail fast for this long; then one of them probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the store counts as failing after a failed write. Packing retries within this time. Without an
-/// expiry, an idle server would never notice that the bucket accepts writes again.
+/// How long the store counts as failing after a failed write. Packing retries within this time. The failure
+/// must expire because an idle server writes nothing, and would never notice that the bucket accepts writes
+/// again.
 const WRITE_FAILURE_TTL: Duration = Duration::from_secs(60);
 
 /// Circuit breaker with separate circuits for reads and writes.

@@ -71,8 +71,8 @@ impl ObjectClient {
         self.presence.failures()
     }
 
-    /// Waits until the object store has recovered from a failure that is not counted in `known`. The
-    /// successful request that shows the recovery may come from any caller.
+    /// Waits until the object store has recovered from a failure that is newer than `known`, an earlier
+    /// result of `failures`. The successful request that shows the recovery may come from any caller.
     pub(crate) async fn is_back_after(&self, known: Failures) {
         self.presence.is_back_after(known).await;
     }
@@ -190,8 +190,8 @@ impl ObjectClient {
         self.ensure_owned().await?;
         self.ensure_mounted().await?;
         let was_there = self.delete_at(&self.at(&name.path())).await.map_err(into_storage_error)?;
-        // Check the marker afterwards, because a folder may have been unmounted, and because "not found" may
-        // mean that the whole bucket is missing.
+        // Check the ownership marker after the deletion. A folder may have been unmounted, and a "not found"
+        // answer may mean that the whole bucket is missing.
         if was_there { self.ensure_mounted().await } else { self.ensure_marked().await }
     }
 

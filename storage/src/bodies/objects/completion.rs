@@ -78,9 +78,9 @@ impl Completion<'_> {
         self.objects.bucket().remote.as_ref().map_or(LONGEST_PAUSE, |remote| remote.timeout)
     }
 
-    /// Waits for the object to appear after the last request has failed with `error`. An earlier request may
-    /// have been executed: the service then reports the upload as unknown, and the object appears once the
-    /// parts are joined.
+    /// Waits for the object to appear after the last request has failed with `error`. The object may still
+    /// appear because the service may have accepted an earlier request. In that case it reports the upload
+    /// as unknown, and the object appears once the parts are joined.
     async fn await_object(&self, error: E) -> Result<()> {
         let (begun, mut backoff) = (Instant::now(), JOINING_BACKOFF);
         while begun.elapsed() <= JOINING_TIMEOUT {

@@ -14,7 +14,7 @@ use super::transfer_rate::TransferRate;
 use crate::limits::MIGRATION_PART_OCTETS;
 use crate::{Error, Result};
 
-/// The bucket in which a copy failed.
+/// Identifies which of the two buckets caused a copy to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopySide {
     /// The bucket from which objects are read.

@@ -95,9 +95,9 @@ pub(super) fn into_storage_error(error: E) -> Error {
     }
 }
 
-/// Converts the error of a write, and treats "not found" as temporary. On a write, "not found" never refers
-/// to the object. It usually refers to the bucket or the upload. A proxy may also send it while the service
-/// behind the proxy is starting.
+/// Converts the error of a write, and treats "not found" as temporary. On a write, that answer never refers
+/// to the object being written. It usually means that the bucket or the multipart upload is missing. A proxy
+/// may also answer "not found" while the service behind it is starting.
 pub(super) fn sorted_write(error: E) -> Error {
     match error {
         E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),

@@ -1,5 +1,5 @@
-//! The owner that a bucket should have according to the metadata, and the cached result of comparing that
-//! owner with the bucket's ownership marker.
+//! Records in the metadata which owner the bucket should have. Also caches the result of comparing that owner
+//! with the ownership marker that is stored in the bucket.
 
 use std::fmt;
 use std::str::FromStr;
@@ -39,8 +39,8 @@ impl FromStr for BucketOwnerId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ExpectedOwner {
     pub(crate) cluster: BucketOwnerId,
-    /// Whether the marker has been written to a bucket. If so, a bucket without the marker is the wrong
-    /// bucket.
+    /// Whether the ownership marker has been written to a bucket. If so, finding no marker means that the
+    /// configured bucket is the wrong one.
     pub(crate) is_placed: bool,
     /// Whether the metadata contains any segment records.
     pub(crate) is_used: bool,

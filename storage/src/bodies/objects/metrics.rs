@@ -15,7 +15,7 @@ use tracing::Instrument;
 use super::error::RangeNotSatisfiable;
 use crate::spans::span;
 
-/// Kind of a request, in the categories by which object stores charge.
+/// Kind of a request. The kinds are the categories that object stores use for billing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RequestKind {
     /// Writes a whole object.

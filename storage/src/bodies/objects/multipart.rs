@@ -60,8 +60,8 @@ impl ObjectClient {
         let aborted = self.retried(0, || remote.multipart.abort_multipart(&path, &id)).await;
         match aborted {
             // Services report an unknown upload in many ways (not found, forbidden, bad request), so these
-            // errors count as success. That is safe, because the caller forgets the id only after the same
-            // credentials have deleted the object.
+            // errors count as success. This could hide a real permission error. It is safe, because the
+            // caller keeps the upload's id until it has deleted the object with the same credentials.
             Err(error) if is_retryable(&error) && !is_unknown_upload(&error) => {
                 Err(into_storage_error(error))
             }

@@ -137,7 +137,7 @@ impl ObjectClient {
         self.text(NAME).await
     }
 
-    /// Returns the content of a short object in the same folder as the marker, if it exists.
+    /// Reads the short object `name` from the folder that contains the marker. `None` if it does not exist.
     pub(super) async fn text(&self, name: &str) -> Result<Option<Bytes>> {
         match self.read_named(&Path::from(name)).await {
             Ok(octets) => Ok(Some(octets)),

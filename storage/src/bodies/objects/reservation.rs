@@ -9,7 +9,7 @@ use super::expected_owner::{BucketOwnerId, ExpectedOwner};
 use super::ownership::owner_in;
 use crate::{Error, Result};
 
-/// How long requests are retried. This can be short, because the caller repeats the whole step.
+/// How long requests are retried. This can be short, because the caller tries again after a failure.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Bucket {

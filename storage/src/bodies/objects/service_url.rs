@@ -1,5 +1,5 @@
-//! Finds settings that lead to invalid URLs. The `object_store` crate would panic when it signs the first
-//! request.
+//! Finds settings that lead to invalid URLs. With such a setting, the `object_store` crate would panic when
+//! it signs the first request.
 
 use std::net::IpAddr;
 

@@ -90,8 +90,8 @@ pub(in crate::bodies) struct PackableBody {
 
 impl BodyStore {
     /// Packs all staged bodies. Concurrent calls run one after another. A long body that cannot be written
-    /// stays staged, and its error is returned once the other bodies are packed. After any other error the
-    /// remaining bodies stay staged.
+    /// stays staged, and its error is returned once the other bodies are packed. Any other error ends the run
+    /// at once, and the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
         // Availability is checked first, because a failed upload would be recorded, and garbage collection
@@ -271,8 +271,9 @@ pub(in crate::bodies) async fn owners(tx: &mut Transaction, id: BodyId) -> Resul
     owners_of(tx, id, Some(BODY_OWNERS_LISTED)).await
 }
 
-/// Changes the records of the first batch of `entries` to point to the segment. Skips any body that is no
-/// longer at the location from which it was read. Returns the totals and the number of entries processed.
+/// Takes one batch of bodies from the start of `entries`, and changes their records to point to the segment.
+/// Skips any body that is no longer at the location from which it was read. Returns the totals and the number
+/// of entries processed.
 async fn point_batch(
     tx: &mut Transaction,
     segment: SegmentId,

@@ -127,8 +127,8 @@ impl BodyStore {
         stored.map_or_else(OpenState::Failed, |stored| OpenState::Stored(Box::new(stored)))
     }
 
-    /// Opens an inline body. A body in a segment gets a placeholder instead and is added to `packed`, to be
-    /// read together with its neighbours.
+    /// Opens a body. If it is a short body in a segment, returns a placeholder instead, and adds the body to
+    /// `packed` so that it is read later together with its neighbours.
     fn open_or_defer(
         &self,
         opened: Opened,

@@ -9,7 +9,8 @@ use crate::types::BodyId;
 /// Estimated memory overhead of an entry, in octets.
 const ENTRY_OCTETS: usize = 150;
 
-/// Size of the bitmap that records which bodies were read in a scan.
+/// Size of the bitmap that records which bodies were read in a scan. A scan reads many bodies once each, for
+/// example to download or index a mailbox.
 const SCANNED_BITS: usize = 1 << 20;
 
 /// Policy for admitting a body to the cache after it was read.

@@ -95,7 +95,7 @@ impl Owner {
 /// The part of a body's record that does not depend on the body's location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Header {
-    /// Domain of the key that wraps the body's key.
+    /// The body's domain. The key of this domain wraps the body's key.
     pub(crate) domain: DomainId,
     /// The body's wrapped key.
     pub(crate) key: WrappedKey,

@@ -39,7 +39,7 @@ pub(crate) fn bodies() -> KeyRange {
     KeyRange::prefix(&[subspace::BODY])
 }
 
-/// Returns the body of a `B` key.
+/// Returns the body id in a `B` key.
 pub(crate) fn body_of(key: &[u8]) -> Result<BodyId> {
     KeyReader::new(key, subspace::BODY)?.fixed().map(BodyId)
 }
@@ -68,7 +68,7 @@ pub(crate) fn all_references() -> KeyRange {
     KeyRange::prefix(&[subspace::REFERENCE])
 }
 
-/// Returns body and owner of an `R` key.
+/// Returns the body id and the owner in an `R` key.
 pub(crate) fn reference_of(key: &[u8]) -> Result<(BodyId, Owner)> {
     let mut reader = KeyReader::new(key, subspace::REFERENCE)?;
     let body = BodyId(reader.fixed()?);
@@ -98,7 +98,7 @@ pub(crate) fn all_staged() -> KeyRange {
     KeyRange::prefix(&[subspace::BODY_PIECE, STAGED])
 }
 
-/// Returns the body of a `b s` or `b c` key.
+/// Returns the body id in a `b s` or `b c` key.
 pub(crate) fn read_body_id(key: &[u8]) -> Result<BodyId> {
     let mut reader = KeyReader::new(key, subspace::BODY_PIECE)?;
     reader.u8()?;
@@ -229,8 +229,8 @@ pub(crate) fn copies_of_segment(segment: SegmentId) -> KeyRange {
     KeyRange::prefix(&own(STANDBY_COPY).fixed(&segment.0).finish())
 }
 
-/// Returns the ranges that migration skips: the worker lease, which matters only to the nodes that are
-/// running now.
+/// Returns the key ranges that a migration does not copy. They contain only the lease for packing and garbage
+/// collection, which matters only to the nodes that are running now.
 pub(crate) fn not_migrated() -> [KeyRange; 1] {
     [KeyRange::prefix(&lease())]
 }
@@ -256,7 +256,7 @@ pub(crate) fn segment_bodies(segment: SegmentId) -> KeyRange {
     KeyRange::new(KeyRange::key(&all.begin).end, all.end)
 }
 
-/// Returns the body of an `S segment body` key.
+/// Returns the body id in an `S segment body` key.
 pub(crate) fn segment_body_of(key: &[u8]) -> Result<BodyId> {
     let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
     reader.fixed::<16>()?;

@@ -39,7 +39,7 @@ impl PendingObject {
     pub(crate) fn decode(from: &[u8]) -> Result<Self> {
         let (kind, at) = match from {
             // Version 1 stored a time only for abandoned objects. The other states get the time 0 and
-            // therefore count as expired. An upload in such a state that is still running has to be repeated.
+            // therefore count as expired. If such an upload is in fact still running, it has to be repeated.
             [1, kind @ (0 | 1)] => (*kind, Timestamp::from_millis(0)),
             [1, kind @ 2, at @ ..] | [UPLOAD_VERSION, kind, at @ ..] => {
                 let at = at.try_into().map_err(|_| corrupt("upload record of a wrong length"))?;

@@ -30,7 +30,7 @@ pub(crate) struct SegmentEntry {
     pub(crate) offset: u64,
     pub(crate) header: Header,
     /// Owners of the body when it was packed, at most [`BODY_OWNERS_LISTED`]. Empty if the object was written
-    /// before the body's record.
+    /// before the body's record was committed, because the body had no owners yet.
     pub(crate) owners: Vec<Owner>,
 }
 

@@ -292,7 +292,7 @@ async fn full_disk_does_not_prevent_object_deletion() {
     house.bodies.run_gc().await.expect("collects");
     let candidate = house.put(b"octets", owner(2)).await;
     house.drop_reference(candidate, owner(2)).await;
-    // This object is recorded the way a released version recorded it, without an entry in the index by time.
+    // This object is recorded in the format of an earlier release, so the time index has no entry for it.
     let (name, record) = (ObjectName::Body(BodyId([9; 16])), Bytes::from_static(&[1, 1]));
     house.objects.put(&name.path(), vec![9; 1000].into()).await.expect("written");
     let scheduled = house.db.run(async |tx| {

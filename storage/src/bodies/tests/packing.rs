@@ -197,8 +197,8 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     assert_eq!(most.load(Ordering::SeqCst), PACKED_CONCURRENCY);
 }
 
-/// Any node may pack, even one that is far from the voters. The test scales all durations down by a factor of
-/// 50.
+/// Any node may pack, even a node with a high network latency to the Raft voters. The test scales all
+/// durations down by a factor of 50.
 #[tokio::test]
 async fn distant_node_packs_and_collects() {
     const BODIES: u32 = 300;

@@ -8,16 +8,16 @@ use crate::bodies::store::BodyStore;
 use crate::kv::Transaction;
 use crate::limits::ABANDONED_OBJECT_CLEANUP;
 
-/// Record of an upload in progress. Dropping this value marks the upload as abandoned, unless the object's
-/// record has already been committed.
+/// Guard for the stored record of an upload in progress. Dropping the guard marks the upload as abandoned,
+/// unless the body or segment that was uploaded has already been committed.
 pub(in crate::bodies) struct UploadIntent {
     bodies: BodyStore,
     name: ObjectName,
 }
 
 impl UploadIntent {
-    /// Commits the record. From now on garbage collection can find the object, whatever happens to the
-    /// upload.
+    /// Commits the record of the upload. From now on garbage collection can find the object, whatever happens
+    /// to the upload.
     pub(in crate::bodies) async fn write(bodies: BodyStore, name: ObjectName) -> Result<Self> {
         let intend = bodies.inner.db.run_idempotent(async |tx| {
             tx.set(name.key(), PendingObject::Uploading(tx.now().await?).encode());

@@ -41,7 +41,8 @@ impl ObjectUpload {
         Ok(Self { bodies, name, parts: None, sent: None, _memory: memory })
     }
 
-    /// Returns whether the first part was accepted. The body can then no longer be stored elsewhere.
+    /// Returns whether the object store has accepted the first part. After that, the writer can no longer
+    /// fall back to storing the body in the metadata.
     pub(in crate::bodies) fn has_begun(&self) -> bool {
         self.parts.is_some()
     }

@@ -180,8 +180,8 @@ impl BodyWriter {
             return Ok(());
         }
         let name = ObjectName::Body(self.id);
-        // The circuit breaker is checked first. Otherwise this upload would wait for memory that stalled
-        // uploads hold.
+        // The circuit breaker is checked before memory is reserved. During an outage, this upload would
+        // otherwise wait for memory that is held by stalled uploads.
         let upload = match inner.objects.allows_write() {
             true => ObjectUpload::begin(self.bodies.clone(), name).await.map(Some),
             false => Ok(None),
