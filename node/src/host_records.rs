@@ -30,7 +30,8 @@ pub(crate) struct HostRecord {
 #[derive(Debug, Clone, Default)]
 pub struct HostRecords {
     fixed: Vec<HostRecord>,
-    /// Names for TLSA records. The list is empty with ACME, because each renewal creates a new key.
+    /// Host names that get a TLSA record. With ACME the list is empty: each renewal creates a new key, which
+    /// a published record would no longer match.
     tlsa_hosts: Vec<DomainName>,
 }
 

@@ -232,7 +232,8 @@ fn p_tag(text: &[u8]) -> Option<String> {
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');
-    // Whether the record leads to the target, and the hosts or addresses to which it leads.
+    // `found` holds two things: whether the record points to the target, and the hosts or addresses
+    // that it does point to.
     let found = match wanted.kind == "SRV" {
         true => resolver
             .service_hosts(&wanted.name)

@@ -10,7 +10,8 @@ pub const SERVER: &str = "server";
 /// Name of the check of a host's addresses. The host's other checks depend on this check.
 pub(super) const ADDRESS: &str = "address";
 
-/// Name of the only check that is reported for a domain if its required records are unknown.
+/// Name of the check that is reported when the records that a domain needs cannot be determined. No other
+/// check is then reported for that domain.
 pub const RECORDS: &str = "records";
 
 /// Number of hexadecimal digits in an id.

@@ -1,5 +1,5 @@
-//! Compares the findings about a subject with those of the previous run, to decide which findings persist and
-//! which acceptances end.
+//! Compares the findings about a subject, such as a domain, with the findings of the previous run. This
+//! decides which findings persist, and which accepted findings no longer apply.
 
 use sterna_storage::doctor::{Acceptance, StoredFinding};
 

@@ -41,8 +41,8 @@ pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Resu
 pub(super) async fn addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, LookupError> {
     let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
     let mut found = [v4?, v6?].concat();
-    // Sorts the addresses, because name servers rotate records and the same addresses must give the same
-    // findings.
+    // Name servers rotate the order of records. Sorting ensures that the same addresses always give the
+    // same findings.
     found.sort_unstable();
     Ok(found)
 }

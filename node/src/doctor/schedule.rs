@@ -16,8 +16,8 @@ use crate::limits::{DOCTOR_CHECK_INTERVAL, DOCTOR_RETRY_INTERVAL};
 const HOUR_SECONDS: i64 = 60 * 60;
 const DAY_SECONDS: i64 = 24 * HOUR_SECONDS;
 
-/// Maximum time between two runs, measured by the store clock. This limit triggers a run even if a wrong wall
-/// clock has dated the last run in the future.
+/// Maximum time between two runs, measured by the store clock. If the wall clock was wrong, the last run may
+/// have a date in the future. This limit ensures that the next run starts anyway.
 const LONGEST_GAP: Duration = Duration::from_secs(25 * 60 * 60);
 
 /// Registers the descriptions of the metrics.

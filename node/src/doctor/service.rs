@@ -89,9 +89,11 @@ impl Doctor {
         Ok(tally)
     }
 
-    /// Runs all checks. Does nothing if the last stored run differs from `previous`, which means that another
-    /// run has finished in the meantime. `now` is the wall clock; `progress` receives the number of domains
-    /// checked. Fails with `Overloaded` while another run is in progress.
+    /// Runs all checks. `previous` is the last run that the caller has seen. If the last stored run differs
+    /// from it, another run has finished in the meantime, and this call does nothing.
+    ///
+    /// `now` is the wall clock; `progress` receives the number of domains checked. Fails with `Overloaded`
+    /// while another run is in progress.
     pub async fn run(
         &self,
         installation: &dyn Installation,

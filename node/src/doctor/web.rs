@@ -17,7 +17,7 @@ use crate::tls_policy::announcement;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum length of a page, which is the maximum length of an MTA-STS policy (RFC 8461 §3.3).
+/// Maximum length of a fetched page. It equals the size limit for an MTA-STS policy (RFC 8461 §3.3).
 const PAGE_OCTETS: usize = 64 * 1024;
 
 /// A page that is served on a subdomain of the checked domain.

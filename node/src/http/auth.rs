@@ -52,9 +52,11 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     constant_time::verify_slices_are_equal(a, b).is_ok()
 }
 
-/// Returns the HMAC of a nonce with the token as the key. The HMAC reveals nothing about the token. The
-/// command line checks this proof before it sends the token, because any local user can listen on the
-/// server's port while the server is stopped.
+/// Returns the HMAC of a nonce with the token as the key. The HMAC proves that the server knows the token,
+/// without revealing it.
+///
+/// The command line checks this proof before it sends the token. Otherwise any local user could obtain the
+/// token by listening on the server's port while the server is stopped.
 pub fn proof(token: &Secret<String>, nonce: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, token.expose().as_bytes());
     URL_SAFE_NO_PAD.encode(hmac::sign(&key, format!("sterna admin API {nonce}").as_bytes()))

@@ -104,8 +104,8 @@ impl Caller {
         }
     }
 
-    /// Fails if a target is in a local domain that the caller does not administer. Targets in `before` are
-    /// exempt, because they were already set.
+    /// Checks the addresses to which mail will be forwarded. Fails if one of them is in a local domain that
+    /// the caller does not administer. Addresses in `before` are exempt, because they were already set.
     pub(in crate::http) async fn check_targets<'a>(
         &self,
         admin: &ApiState,

@@ -61,9 +61,9 @@ fn refused_parameter(rejection: &PathRejection, parameters: &[(&str, &str)]) -> 
         | ErrorKind::DeserializeError { key, .. }
         | ErrorKind::InvalidUtf8InPathParam { key } => return Some(key.clone()),
         ErrorKind::ParseErrorAtIndex { index, .. } => parameters.get(*index),
-        // The error for an address or a domain name does not say which parameter has failed. If a path has
-        // two such parameters, the first is always `address`. So the search skips a valid `address` and
-        // takes the next parameter.
+        // When an address or a domain name fails to parse, the error does not name the parameter. If a path
+        // has two parameters of these types, the first is always `address`. So if `address` is valid, the
+        // invalid parameter must be the next one.
         _ => parameters.iter().find(|(name, value)| *name != "address" || value.parse::<Address>().is_err()),
     };
     refused.map(|(name, _)| name.to_string())

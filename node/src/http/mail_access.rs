@@ -38,8 +38,9 @@ impl Caller {
     }
 
     /// Checks whether the caller may make a change to an account. `opening` names the field of the request
-    /// that would give access to the account's mail, if there is one. A user needs no special right to access
-    /// their own mail. A request with one of that user's API tokens does need the right.
+    /// that would give access to the account's mail, if there is one. Users who have logged in with their
+    /// password need no special right for their own account. A request with an account's token needs the
+    /// right, even for the token's own account.
     pub(super) fn access_mail(&self, account: AccountId, opening: Option<&str>) -> ApiResult<MailAccess> {
         let is_own = self.session().and(self.signed_in()).is_some_and(|own| own.account.id == account);
         let Some(field) = opening.filter(|_| !is_own) else { return Ok(MailAccess { is_used: false }) };

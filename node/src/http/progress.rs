@@ -25,7 +25,8 @@ impl Progress {
         self.line(&ProgressLine::<()>::Done(things)).await;
     }
 
-    /// Waits until the work is done, and reports the numbers that `seen` receives meanwhile.
+    /// Waits until the work is done. Meanwhile, sends the counts that arrive on `seen` to the client as
+    /// progress.
     pub(super) async fn follow<T>(
         &self,
         mut seen: watch::Receiver<u64>,

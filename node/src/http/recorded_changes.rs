@@ -22,8 +22,8 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
-/// Routes that are read before and after a change, to find the values that have changed. For each request,
-/// the first entry that is a prefix of the request's route is read.
+/// Routes that show an object. The object is read before and after a change, to find the values that have
+/// changed. A request uses the first of these routes that is a prefix of its own route.
 const VIEWS: [&str; 14] = [
     "/accounts/{address}/personal-aliases",
     "/accounts/{address}/tokens",
@@ -56,7 +56,8 @@ const READS_MAIL: [&str; 3] = [
     "/accounts/{address}/deleted/{mailbox}/messages",
 ];
 
-/// Routes by which the admin token gains access to mail. On other routes, the handler marks such access.
+/// Routes that count as access to mail whenever the admin token calls them. On other routes, the handler
+/// reports whether the request has given access to mail.
 const OPENS_MAIL: [&str; 2] = ["POST /accounts/{address}/app-passwords", "PUT /accounts/{address}/shares"];
 
 /// Fields of requests that are never stored.

@@ -27,7 +27,8 @@ pub fn handler(
     serve_routes(router(admin), drain)
 }
 
-/// The API on a port that is opened before the stores are open. Clones of this value share the same routes.
+/// An API that starts serving before the stores are open. It has only the region routes until
+/// [`Self::complete`] adds the rest. Clones of this value share the same routes.
 #[derive(Clone)]
 pub struct EarlyApi {
     routes: Arc<Mutex<Router>>,

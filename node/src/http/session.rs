@@ -133,8 +133,8 @@ pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proo
     Ok(SignedIn { account, role, needs_second_factor, proof })
 }
 
-/// Returns a hash of the account's password hash. Each session stores this value, so that a password change
-/// ends all sessions.
+/// Returns a fingerprint of the account's password hash. Each session stores the fingerprint at login. After
+/// a password change the fingerprints no longer match, which ends all sessions.
 pub(in crate::http) fn password_mark(account: &Account) -> [u8; 16] {
     short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
 }

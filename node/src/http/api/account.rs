@@ -216,8 +216,8 @@ pub(in crate::http) async fn delete(
     Ok(admin.changed(Empty {}).await)
 }
 
-/// Fails if the account is under a legal hold. The directory also refuses to delete an account that has its
-/// hold mark. This function is still needed, because older releases set holds without that mark.
+/// Fails if the account is under a legal hold. The directory also marks held accounts and refuses to delete
+/// them. This function is still needed, because older releases set holds without marking the account.
 pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
     match admin.mail.hold(account.id).await? {
         Some(_) => Err(held_error(&account.address).into()),

@@ -27,7 +27,8 @@ pub(in crate::http) async fn search(
     let AuditQuery { actor, object, since, until, after, limit } = query.0;
     let own = caller.signed_in().filter(|_| !caller.is_admin());
     let object = object.or_else(|| own.map(|signed_in| signed_in.account.address.to_string()));
-    // The search scans the index of the first term, so the rarer term comes first.
+    // The search scans the index entries of the first term. The object comes first, because it usually has
+    // fewer entries than the actor.
     let terms = [object.map(Term::Object), actor.map(Term::Actor)].into_iter().flatten().collect();
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let limit = limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).clamp(1, limits::ADMIN_TRACE_ITEMS);

@@ -98,8 +98,8 @@ pub(in crate::http) async fn accepted(
     Ok(Json(Page { items: all.into_iter().take(limit).map(view).collect(), next }))
 }
 
-/// Accepts a finding. The finding may be missing from the store, because the command line also runs checks
-/// itself.
+/// Accepts a finding. The finding does not have to be a stored one, because it may come from a check that
+/// the command line ran itself.
 pub(in crate::http) async fn accept(
     admin: Context,
     given: ApiJson<AcceptanceView>,

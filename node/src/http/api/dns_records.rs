@@ -95,9 +95,9 @@ fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl 
     open.iter().map(srv)
 }
 
-/// Returns the records of a domain that has its mailboxes on another server. The MX preferences leave room to
-/// list that server with preference 10. There is no SPF record, because only the operator of that server
-/// knows which servers send the domain's mail.
+/// Returns the records of a domain that has its mailboxes on another server. MX preference 10 is left unused,
+/// so that the operator can give it to that server. There is no SPF record, because only the operator of that
+/// server knows which servers send the domain's mail.
 fn relay_records(name: &DomainName, hosts: &MailHosts) -> Vec<DnsRecord> {
     let mx = |preference, host| record(name.to_string(), "MX", format!("{preference} {host}."));
     let primary = hosts.primary.iter().map(|host| mx(20, host));

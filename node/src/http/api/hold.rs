@@ -21,8 +21,8 @@ pub(in crate::http) async fn begin(
 ) -> ApiResult<Json<HoldView>> {
     let account = load_or_404(&admin, &address.0).await?;
     let hold = admin.mail.begin_hold(account.id, &given.0.reason).await?;
-    // Setting the hold mark conflicts with a concurrent deletion of the account. If the deletion commits
-    // first, this call fails; otherwise the deletion fails.
+    // Marks the account as held in the directory. This conflicts with a concurrent deletion of the account:
+    // if the deletion commits first, this call fails; otherwise the deletion fails.
     admin.directory.mark_held(account.id, true).await?;
     tracing::info!(account = %account.address, "legal hold set");
     Ok(Json(Some(hold).into()))

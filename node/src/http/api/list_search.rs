@@ -23,9 +23,11 @@ impl SearchText {
     }
 }
 
-/// Returns a page of the items that `is_selected` accepts. `read` returns a page of unfiltered items, given
-/// `after` and a limit. `cursor` returns the value of `after` that continues the list after a given item. The
-/// page ends early if the search has skipped many items.
+/// Returns a page of the items that `is_selected` accepts. The page ends early if the search has skipped
+/// many items.
+///
+/// `read` takes a cursor and a limit, and returns the unfiltered items that follow the cursor. `cursor`
+/// returns the cursor for an item, so that the next read continues after that item.
 pub(super) async fn select<T, F>(
     (mut after, limit): (Option<String>, Option<usize>),
     read: impl Fn(Option<String>, usize) -> F,

@@ -21,7 +21,8 @@ pub(super) async fn page_of(queue: &Queue, query: PageQuery) -> ApiResult<Json<P
     let after = query.after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let limit = query.limit.unwrap_or(limits::ADMIN_PAGE_ITEMS).max(1);
     let listed = queue.list(after, limit).await?;
-    // A page may end early if its entries are long, so only an empty page shows that the end is reached.
+    // A page may hold fewer entries than requested if the entries are large. So a short page does not mark
+    // the end of the queue; only an empty page does.
     let next = listed.last().map(|last| last.entry.id.to_string());
     let people = DisplayClock::of(queue);
     Ok(Json(Page { items: listed.iter().map(|one| view(one, people)).collect(), next }))

@@ -171,9 +171,9 @@ async fn redirect_one(
     Ok(())
 }
 
-/// Applies the change to one message, and returns whether the message was changed. Nothing changes if the
-/// message has been delivered meanwhile. A message on hold is not retried, and a message that is being
-/// delivered is not redirected.
+/// Applies the change to one message, and returns whether the message was changed. Nothing changes in these
+/// cases: the message has been delivered meanwhile; the change is a retry and the message is on hold; the
+/// change is a redirect and the message is being delivered.
 async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
     let changed = match change {
         Change::Action(action) => queue::carry_out(admin, *action, id).await,

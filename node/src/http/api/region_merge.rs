@@ -1,4 +1,4 @@
-//! Handler that merges a former primary region.
+//! Handler that merges the mail of a former primary region into the current primary region.
 
 use std::path::PathBuf;
 

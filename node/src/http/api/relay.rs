@@ -29,7 +29,8 @@ pub(super) async fn relay(
     Ok(DomainRelay { host, port, any_recipient })
 }
 
-/// Returns whether the address belongs to this machine: a socket can only be bound to a local address.
+/// Returns whether the address belongs to this machine. The test is to bind a socket to it, which succeeds
+/// only for a local address.
 fn is_address_of_this_machine(address: IpAddr) -> bool {
     UdpSocket::bind((address, 0)).is_ok()
 }

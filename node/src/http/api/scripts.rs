@@ -79,8 +79,8 @@ pub(in crate::http) async fn store(
     Ok(Marked(mail_access, admin.changed(Empty {}).await))
 }
 
-/// Stores a script of a domain. Administrators of domains may not read the mail of other accounts, so their
-/// scripts must not send that mail elsewhere.
+/// Stores a script of a domain. Domain administrators may not read the mail of other accounts. So a script
+/// that they store must not send that mail to another address, where they could read it.
 pub(in crate::http) async fn store_of_domain(
     admin: Context,
     caller: Caller,

@@ -364,7 +364,7 @@ async fn domain_administrator_stays_in_own_domain() {
     refused(call(Method::POST, "/aliases", alias("into@a.example", "other@b.example")).await);
     refused(call(Method::POST, "/aliases", alias("from@b.example", "user@a.example")).await);
     refused(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await);
-    // A target that an administrator of the server has set may stay.
+    // A domain administrator may keep an alias target in another domain if a server administrator has set it.
     server.ok(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await;
     done(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example", "user@a.example"])).await);
     let user = "/accounts/user@a.example";

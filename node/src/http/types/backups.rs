@@ -27,7 +27,7 @@ pub struct FailedBackupView {
 /// A complete backup.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StoredBackupView {
-    /// Time of the state that the backup restores, in milliseconds since 1970.
+    /// Point in time that the backup captures, in milliseconds since 1970.
     pub at: i64,
     /// `good`, `incomplete` or `damaged`. A backup is `incomplete` if message bodies were already missing
     /// when it was made. It is `damaged` if the list of its contents cannot be read.
@@ -45,7 +45,7 @@ pub struct StoredBackupView {
     /// Whether all metadata was read at one point in time. If not, mail that was moved or delivered during
     /// the backup may be missing.
     pub exact: bool,
-    /// Number of objects with message bodies that were missing when the backup was made.
+    /// Number of message body objects that were already missing when the backup was made.
     pub missing_objects: u64,
 }
 

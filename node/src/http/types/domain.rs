@@ -280,8 +280,8 @@ pub struct DnsRecord {
     /// Host to which an MX, SRV, CNAME or PTR record leads, without a trailing dot.
     #[serde(default)]
     pub target: Option<String>,
-    /// Where or on what condition to publish the record. The parameter `all` adds further records, and only
-    /// those records have a note. Read the note before you publish such a record.
+    /// Where or on what condition to publish the record; read it before you publish. Only the extra records
+    /// that the query parameter `all` adds have a note.
     #[serde(default)]
     pub note: Option<String>,
 }

@@ -18,8 +18,8 @@ pub struct AddressGroupView {
     pub name: String,
     /// Whether it is a mailing list.
     pub list: bool,
-    /// Owners of the group. They may change the group, and they receive the reports on mail that did not
-    /// reach members.
+    /// Owners of the group. They may change the group, and they receive the bounces when mail cannot be
+    /// delivered to a member.
     #[schemars(with = "Vec<String>")]
     pub owners: Vec<Address>,
     /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
@@ -121,7 +121,7 @@ impl From<GroupMember> for GroupMemberView {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MembersChange {
-    /// Addresses to add. Suspended members get mail again.
+    /// Addresses to add. Adding a suspended member resumes delivery to that member.
     #[schemars(with = "Vec<AddressText>")]
     pub add: Vec<TypedAddress>,
     /// Addresses to remove.

@@ -64,8 +64,8 @@ pub struct ImportTargetView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportedMessageView {
-    /// Identifies this copy of the message. If the account has imported the same `copy` before, the message
-    /// is not stored again.
+    /// Identifies this copy of the message. If a message with the same `copy` value was imported into the
+    /// account before, this message is not stored again.
     #[schemars(with = "ImportIdText")]
     pub copy: ImportIdView,
     /// Identifies the message at its source.

@@ -1,5 +1,5 @@
 //! JSON types of the API. No response contains a secret, unless the request has just created that secret.
-//! Octets and milliseconds are numbers.
+//! Sizes in octets and times in milliseconds are JSON numbers.
 
 mod account;
 mod alias;

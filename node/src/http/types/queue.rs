@@ -88,7 +88,8 @@ pub struct QueueQuery {
     pub error: Option<String>,
     /// `waiting`, `active` or `held`.
     pub state: Option<String>,
-    /// Applies an action to every message. An action without any other filter requires `all=true`.
+    /// Confirms that an action is meant for every message. An action without any filter is refused unless
+    /// `all=true`.
     pub all: Option<bool>,
     /// `next` of the previous page.
     pub after: Option<String>,

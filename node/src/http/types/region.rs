@@ -34,8 +34,8 @@ pub struct BackupView {
     /// Copy of the message bodies in a bucket of this region; `null` without one.
     #[serde(default)]
     pub bodies: Option<BodyCopyView>,
-    /// Messages that this node holds for the primary region. The state `held` means that the primary region
-    /// has refused the message.
+    /// Messages that this node keeps until it can hand them over to the primary region. In these counts,
+    /// `held` covers only the messages that the primary region has refused.
     pub messages: CountsView,
 }
 
@@ -70,7 +70,7 @@ pub struct DrillView {
     pub read_bodies: u64,
     /// Bodies of that sample that could not be read, each with the reason.
     pub damaged_bodies: Vec<String>,
-    /// Estimated time from stopping this node until it runs as the primary region.
+    /// Estimated duration of a promotion: from stopping this node until it serves as the primary region.
     pub promotion_seconds: u64,
     /// Names of the mail servers of all regions.
     pub mail_hosts: Vec<String>,

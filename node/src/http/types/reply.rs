@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 /// An API error.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorView {
-    /// Kind of error, by what the caller can do: `not_found`, `exists`, `invalid`, `too_large`, `over_quota`,
-    /// `unauthorized`, `code_needed`, `forbidden`, `changed`, `locked`, `unavailable`, `internal`.
+    /// Kind of error, which a caller can use to decide how to react: `not_found`, `exists`, `invalid`,
+    /// `too_large`, `over_quota`, `unauthorized`, `code_needed`, `forbidden`, `changed`, `locked`,
+    /// `unavailable`, `internal`.
     pub kind: String,
     /// Human-readable text.
     pub message: String,

@@ -1,4 +1,4 @@
-//! Reports of other mail systems about domains of this one.
+//! DMARC and TLS reports that other mail systems send about the domains of this installation.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

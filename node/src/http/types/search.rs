@@ -23,7 +23,7 @@ pub struct MailboxIndexView {
     pub messages: u32,
     /// Messages in the index. An expunged message counts until its text is removed from the index.
     pub indexed: u64,
-    /// Highest UID that the index covers; 0 if it covers none. Newer messages are searched directly.
+    /// Highest UID that the index covers; 0 if it covers none. Newer messages are searched without the index.
     pub indexed_uid: u32,
     /// Parts of the index.
     pub parts: u64,

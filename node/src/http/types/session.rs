@@ -49,8 +49,9 @@ pub struct RoleView {
     /// Domains that the account administers, including their accounts and aliases.
     #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
-    /// Whether the account may set passwords and forwardings of other accounts, and so read their mail. If a
-    /// request omits this field, an existing role keeps its value, and a new role copies it from the caller.
+    /// Whether the account may set passwords and forwarding addresses of other accounts, which lets it read
+    /// their mail. If a request omits this field, an existing role keeps its value. A new role then gets this
+    /// right only if the caller has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mail_access: Option<bool>,
 }

@@ -15,7 +15,7 @@ pub struct ShareView {
     pub mailbox: Option<MailboxName>,
     /// Address of a user, or `anyone` for everyone in the domain.
     pub with: String,
-    /// Whether the user loses these rights, whatever other entries grant.
+    /// Whether this entry denies the rights. The user then lacks them even if other entries grant them.
     pub negative: bool,
     /// A letter for each right (RFC 4314).
     #[schemars(with = "RightsText")]
@@ -32,7 +32,7 @@ pub struct ShareChange {
     pub mailbox: Option<MailboxName>,
     /// Address of a user, or `anyone` for everyone in the domain.
     pub with: String,
-    /// Whether to take these rights away, whatever other entries grant.
+    /// Whether to deny these rights. The user then lacks them even if other entries grant them.
     #[serde(default)]
     pub negative: bool,
     /// The rights that replace the user's current rights. If empty, the mailbox is no longer shared with the

@@ -34,7 +34,7 @@ texts! {
     DomainText { "format": "idn-hostname" }
     /// A name or IP address of a server, optionally with a port.
     RelayText { "format": "host-port" }
-    /// Name of a mailbox, with `/` between at most 32 levels.
+    /// A mailbox name of at most 32 levels, separated by `/`.
     MailboxText {
         "pattern": r"^[^#/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff][^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]*(/[^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]+){0,31}$"
     }

@@ -9,7 +9,7 @@ use sterna_storage::types::Timestamp;
 /// A message with its steps.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TraceView {
-    /// Queue id, as in the `250` reply. Each refusal of a recipient or sender has an id of its own.
+    /// Queue id, as in the `250` reply. A refused sender or recipient gets a separate trace with its own id.
     pub id: String,
     /// When the message arrived, in milliseconds since 1970.
     #[schemars(with = "i64")]
@@ -18,7 +18,7 @@ pub struct TraceView {
     pub steps: Vec<TraceStepView>,
 }
 
-/// A step of a message.
+/// One step in the processing of a message.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TraceStepView {
     /// When it happened.

@@ -12,9 +12,11 @@ use sterna_storage::types::Address;
 
 use super::text_schemas::AddressText;
 
-/// An address in the form of RFC 5321 §4.1.2: a local part with unusual characters is in quotes. Without this
-/// rule `ann@a.example,bob@a.example` would be one address with a comma in its local part. Two addresses are
-/// equal if the directory treats them as the same address.
+/// An address in the form of RFC 5321 §4.1.2, which requires quotes around a local part with unusual
+/// characters. Without this rule, the list `ann@a.example,bob@a.example` would be accepted as one address
+/// with a comma in its local part.
+///
+/// Two addresses are equal if the directory treats them as the same address.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(with = "AddressText")]

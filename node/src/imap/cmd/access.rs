@@ -49,8 +49,9 @@ impl CommandContext<'_> {
             Some(address) => self.context.directory.account_by_address(&address).await?,
             None => None,
         };
-        // Each mailbox has only one valid name. Another account's mailbox must be named with the namespace
-        // root for that kind of account. The user's own mailboxes must be named without a root.
+        // Each mailbox has only one valid name. The name of another account's mailbox must start with the
+        // namespace prefix that fits that account: one for shared mailboxes, one for other users. The
+        // user's own mailboxes must be named without a prefix.
         let is_right = |owner: &Arc<Account>| {
             owner.id != self.user() && !name.is_empty() && text.starts_with(root(owner))
         };

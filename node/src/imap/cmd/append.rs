@@ -1,5 +1,6 @@
 //! APPEND with one or several messages, and REPLACE (RFC 9051 §6.3.12, RFC 3502, RFC 7889, RFC 4469 §3,
-//! RFC 8508): checks mailbox and size before each literal is sent, and stores all messages at once.
+//! RFC 8508). The mailbox and the size are checked before the client sends each literal. All messages are
+//! stored together at the end.
 
 use bytes::Bytes;
 use sterna_gateway::message::offload;

@@ -1,6 +1,6 @@
-//! BINARY and BINARY.SIZE (RFC 9051 §6.4.5, RFC 3516): a part with its transfer encoding removed. A small
-//! part is decoded in memory; a large one is streamed twice: once to measure its decoded size, and once to
-//! send it.
+//! The FETCH items BINARY and BINARY.SIZE (RFC 9051 §6.4.5, RFC 3516), which apply to a MIME part with its
+//! transfer encoding removed. A small part is decoded in memory. A large part is streamed twice: once to
+//! measure its decoded size, and once to send it.
 
 use std::ops::Range;
 use std::pin::pin;

@@ -1,5 +1,6 @@
-//! Loads the columns that a command needs. They come from the node's cache; missing messages are added from
-//! their records and summaries.
+//! Loads the columns that a command needs. A `Column` stores one property, such as a sort key, for the
+//! messages of a mailbox. Columns come from the node's cache. If a column lacks a message, the value is read
+//! from that message's record and summary.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,9 @@ use crate::imap::columns::{Column, ColumnKey, ColumnKind, ValueSource};
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
-/// Extending a cached column requires a copy of it. A command therefore extends the column only if the
-/// command needs at least 1/`MIN_SHARE` as many messages as the column holds.
+/// Adding messages to a cached column means copying the whole column. That is not worthwhile for a command
+/// that needs few messages. So a command updates the cached column only if the number of messages that it
+/// needs is at least the column's length divided by `MIN_SHARE`.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.

@@ -53,7 +53,7 @@ impl CommandContext<'_> {
         }
     }
 
-    /// As [`Self::refresh_and_send`], for use after a completed change. A storage error is logged and not
+    /// Like [`Self::refresh_and_send`], for use after a completed change. A storage error is logged and not
     /// returned, because the command itself has succeeded.
     pub(crate) async fn try_refresh_and_send(&mut self, expunges: Expunges) -> CommandResult<()> {
         match self.refresh_and_send(expunges).await {
@@ -177,8 +177,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// Whether a QRESYNC client has already seen a MODSEQ above the MODSEQ of an expunge that is still
-    /// unreported.
+    /// Whether an expunge has not been reported to a QRESYNC client yet, although the client has already seen
+    /// a later MODSEQ.
     pub(crate) fn is_behind(&self) -> bool {
         let is_behind = |selected: &Selected| selected.complete_modseq < selected.client_view.highest_modseq;
         self.session.enabled.qresync && self.session.selected.as_deref().is_some_and(is_behind)

@@ -27,8 +27,8 @@ fn refused(why: &'static str) -> StatusResponse {
     StatusResponse::no("USEATTR", why)
 }
 
-/// Parses a special use. `\All` and `\Flagged` would have to contain messages of other mailboxes, so they
-/// cannot be created.
+/// Parses a special-use attribute. `\All` and `\Flagged` are rejected, because a mailbox with one of these
+/// attributes would have to show the messages of other mailboxes.
 fn special_use(attribute: &str) -> Option<SpecialUse> {
     Some(match attribute {
         "ARCHIVE" => SpecialUse::Archive,

@@ -10,8 +10,8 @@ use crate::imap::codec::command::Command;
 use crate::imap::response::{CommandResult, StatusResponse};
 use crate::imap::session::selected::Expunges;
 
-/// Runs the command. The driver itself handles what affects the connection: logins, STARTTLS, IDLE, the
-/// literal of APPEND, LOGOUT.
+/// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
+/// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
 pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
     let expunges = updates_after(&command);
     let was_behind = call.is_behind();
@@ -32,8 +32,8 @@ pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> Comm
 }
 
 /// Returns which updates of the mailbox are sent after the command; `None` means that no updates are sent.
-/// RFC 9051 §7.5.1 allows EXPUNGE responses to UID commands, but they are not sent, because pipelining
-/// clients do not expect them.
+/// UID commands get no EXPUNGE responses. RFC 9051 §7.5.1 would allow them, but pipelining clients do not
+/// expect them.
 fn updates_after(command: &Command) -> Option<Expunges> {
     match command {
         // These commands send the updates themselves, or change the open mailbox.

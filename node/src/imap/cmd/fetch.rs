@@ -123,8 +123,9 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
     }
 }
 
-/// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). `*` includes
-/// the UIDs above the last message, because the message with the highest UID may have been expunged.
+/// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). Here `*` also
+/// covers UIDs above that of the last existing message, because an expunged message may have had a higher
+/// UID.
 async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
     let known = Arc::clone(&call.session.selected().client_view);
     let uids = match &fetch.set {
@@ -136,7 +137,8 @@ async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandR
     resync::write_vanished(call, &vanished).await
 }
 
-/// Answers from the view alone. Each distinct set of flags is formatted once.
+/// Answers from the in-memory view of the mailbox, without reading the store. Each distinct set of flags is
+/// formatted once.
 async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) -> CommandResult<()> {
     let known = Arc::clone(&call.session.selected().client_view);
     let enabled = call.session.enabled;

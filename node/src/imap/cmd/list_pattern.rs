@@ -11,8 +11,8 @@ pub(super) struct Pattern {
 }
 
 impl Pattern {
-    /// Returns `None` if the pattern is too long to match any name. The pattern is then ignored, as the RFC
-    /// specifies for patterns that are not accepted.
+    /// Returns `None` if the pattern is too long to match any name. LIST then ignores the pattern, as the RFC
+    /// requires for any pattern that a server does not accept.
     pub(super) fn new(reference: &str, pattern: &str) -> Option<Self> {
         let text = format!("{reference}{pattern}");
         (text.len() <= limits::IMAP_PATTERN_OCTETS).then(|| Self::of(&text))

@@ -105,8 +105,9 @@ impl MailboxTree {
     pub(super) async fn matching(&self, patterns: &[Pattern]) -> HashSet<&MailboxName> {
         let (mut matching, mut steps) = (HashSet::new(), 0);
         for (name, node) in &self.0 {
-            // Some names only lead to shared mailboxes and are not mailboxes themselves, such as the roots.
-            // Patterns with `*` skip these names, because a client that lists with `*` would open them.
+            // Some names, such as `Shared`, are only parents of shared mailboxes and cannot be opened.
+            // Patterns with `*` skip these names, because a client that lists with `*` would try to open
+            // them.
             let is_level = node.leads_to_others && node.mailbox.is_none();
             for pattern in patterns.iter().filter(|pattern| !is_level || !pattern.matches_all_levels()) {
                 steps += pattern.steps(name.as_str());

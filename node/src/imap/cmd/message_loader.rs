@@ -91,8 +91,8 @@ impl MessageLoader<'_> {
                 .await?;
             }
         }
-        // The range read does not return isolated messages, or messages that were expunged since the
-        // client's last update. Their records are read here.
+        // Reads the records that are still missing, one by one. These belong to messages that have no close
+        // neighbours, or that were expunged since the client's last update.
         for message in &mut facts {
             if wanted.records && message.record.is_none() {
                 message.record = self.record(message.uid).await?;
@@ -165,7 +165,8 @@ impl MessageLoader<'_> {
     }
 }
 
-/// Fills in the results of a range read, until they reach the octet limit of a batch.
+/// Assigns the results of a range read to the messages of the batch. Stops when the results reach the octet
+/// limit of a batch.
 async fn join<T>(
     stream: impl Stream<Item = Result<(Uid, T)>> + Send,
     facts: &mut [LoadedMessage],

@@ -1,5 +1,6 @@
-//! GETMETADATA and SETMETADATA (RFC 5464). Annotations belong to a mailbox or to the server. On the server,
-//! each user has private annotations, and the only shared annotation is the administrators' address.
+//! GETMETADATA and SETMETADATA (RFC 5464). An annotation belongs either to a mailbox or to the server as a
+//! whole. Each user can set private server annotations. The only shared server annotation is the
+//! administrators' address.
 
 use sterna_storage::Error;
 use sterna_storage::limits::METADATA_VALUE_OCTETS;

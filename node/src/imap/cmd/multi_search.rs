@@ -50,7 +50,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: &MultiSearch) ->
             Err(error) => return Err(error.into()),
         };
         // A search always works on the session's open mailbox, so `other` temporarily replaces the open
-        // mailbox. None of the calls below reports changes of the open mailbox.
+        // mailbox. This is safe because none of the calls below reports mailbox changes to the client.
         let before = call.session.selected.replace(Box::new(other));
         let searched = async {
             let found = search::matching(call, &command.search).await?;

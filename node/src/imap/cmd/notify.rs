@@ -268,7 +268,7 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
     for (name, known) in &now {
         let (old, was) = (renamed.get(name), before.get(name));
         let exists_anew = known.mailbox.is_some() && was.is_none_or(|was| was.mailbox.is_none());
-        // A mailbox is renamed together with its superior, so the notification for the superior is enough.
+        // Renaming a mailbox also renames its children. The client is notified only of the parent's rename.
         let moved_along = old.is_some_and(|old| {
             let (parent, old_parent) = (name.parent(), old.parent());
             parent.is_some_and(|parent| old_parent.is_some() && renamed.get(&parent) == old_parent.as_ref())
