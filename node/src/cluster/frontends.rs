@@ -22,7 +22,7 @@ impl SilentFrontends {
         Self { roster, since: BTreeMap::new() }
     }
 
-    /// Forgets which frontends were silent. Called when another node is the leader.
+    /// Forgets which frontends were unreachable. Called when another node is the leader.
     pub(super) fn clear(&mut self) {
         self.since.clear();
     }
@@ -41,8 +41,8 @@ impl SilentFrontends {
         Ok(!present.is_empty())
     }
 
-    /// Records that the nodes in `silent` do not answer now, and removes the frontends that have been silent
-    /// for too long.
+    /// Records that the nodes in `silent` are unreachable now, and removes the frontends that have been
+    /// unreachable for too long.
     pub(super) async fn observe(&mut self, silent: &[NodeId]) -> Result<()> {
         for node in self.overdue(silent, Instant::now()) {
             let nodes = self.roster.nodes().await?;

@@ -29,8 +29,8 @@ pub(super) struct Generation {
     bucket: Bucket,
     folders: [ReplicaFolder; 2],
     /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
-    /// Such an empty folder does not count as an old copy. The group has recorded the incarnation of the
-    /// node's earlier folder, and therefore does not let the node vote with the new one.
+    /// Such an empty folder does not count as an old copy. This is safe because the group has recorded the
+    /// identity (incarnation) of the node's earlier folder, and does not let the node vote with a new folder.
     created: Vec<PathBuf>,
     stated: StatedData,
     /// Whether the folders were compared with the bucket since the start.
@@ -41,7 +41,7 @@ pub(super) struct Generation {
 }
 
 impl Generation {
-    /// Opens the bucket, without sending a request, and the folders of the groups. The groups must not be
+    /// Opens the bucket and the folders of the groups. Sends no request to the bucket. The groups must not be
     /// open yet.
     pub(super) async fn open(
         config: &Config,
@@ -199,7 +199,8 @@ fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64
     highest.map_or(1, |highest| highest.saturating_add(1).min(ReplicaFolder::CURRENT - 1))
 }
 
-/// Writes the next generation to all folders, and returns it. Old copies are replaced by empty folders.
+/// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
+/// generation.
 fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
     let known = generations(folders)?;
     let next = next_generation(&known, Some(witnessed));

@@ -149,8 +149,8 @@ impl ClusterNode {
         Ok(RpcServer::new(parts, self.drain.clone())?)
     }
 
-    /// Waits until both Raft groups are available; the first node of a new cluster creates them. Waits
-    /// forever without a quorum.
+    /// Waits until both Raft groups are available. On the first node of a new cluster, it creates the groups
+    /// first. There is no timeout, so it does not return while a quorum is missing.
     pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
         // First ask all other nodes whether this node was removed from the cluster. Waiting for a quorum
         // would not always reveal that, because most of the voters that this node knows may have been removed
@@ -182,8 +182,8 @@ impl ClusterNode {
         }
         self.point_groups_at_peers();
         self.await_answer(&self.mail).await;
-        // The health is set before the node serves, so that a node with an old copy does not count as ready
-        // before the first check of `watch_groups`.
+        // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
+        // old copy would count as ready until the first check of `watch_groups`.
         let health = ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() };
         self.health.set_cluster_health(health);
         Ok(())
@@ -256,8 +256,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when this node is a frontend and its certificate has expired. Never resolves on other nodes,
-    /// because their certificates are valid for longer.
+    /// Resolves when this node is a frontend and its certificate has expired. Never resolves on a node that
+    /// is not a frontend, because such nodes have long-lived certificates.
     async fn identity_expired(&self) {
         while !self.site.is_frontend || self.live.current().facts.until > Timestamp::now() {
             tokio::time::sleep(limits::RENEWAL_CHECK_INTERVAL).await;
@@ -427,7 +427,7 @@ impl ClusterNode {
 
     /// Returns the nodes that do not answer within the timeout.
     pub async fn unreachable_nodes(&self, timeout: Duration) -> Vec<NodeId> {
-        // Every node with an open directory has applied version 0.
+        // Every node with an open directory has applied version 0, so this wait acts as a ping.
         self.wait_applied(0, timeout).await.pending.into_iter().map(|(node, _)| node).collect()
     }
 

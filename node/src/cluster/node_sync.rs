@@ -1,5 +1,6 @@
 //! Copies the stored node list into the in-memory node table, and saves it on disk for the next start. Also
-//! corrects this node's site and the nodes' data formats in the stored list.
+//! corrects two things in the stored list: this node's site (such as its region), and each node's data
+//! format.
 
 use sterna_storage::Error;
 use sterna_storage::cluster::{Node, NodeAddress, RegionName, Roster, Site};

@@ -77,9 +77,9 @@ pub struct NodeTable(Arc<Inner>);
 struct Inner {
     members: watch::Sender<Arc<NodeList>>,
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
-    /// Addresses that were reported by nodes which are not in the node list. Such nodes may have joined while
-    /// this node was down. One of them may be the leader, and reading the node list requires the leader. The
-    /// map is cleared once the node list has been read.
+    /// Addresses reported by nodes that are missing from this node's copy of the node list. Such nodes may
+    /// have joined while this node was down. Their addresses are needed because one of them may be the
+    /// leader, and the current list can only be read through the leader. The map is cleared after that read.
     unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
     /// The node that has refused this node's connection because this node was removed from the cluster.
     removed_by: watch::Sender<Option<NodeId>>,
@@ -178,7 +178,7 @@ impl NodeTable {
         self.0.data_formats.lock().remove(&node)
     }
 
-    /// Returns what nodes have stated about their data.
+    /// Returns what nodes have reported about the state of their data folders, such as the generation.
     pub(in crate::cluster) fn stated(&self) -> &StatedData {
         &self.0.stated
     }

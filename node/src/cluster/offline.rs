@@ -97,7 +97,7 @@ impl OfflineGroups {
     }
 }
 
-/// Fails if the group has other voters. Also fails if this node has no data of the group, unless it is the
+/// Fails if the group has other voters. Also fails if this node has no data for the group, unless it is the
 /// cluster's first node. The check runs before the group is opened, because an open group could take part in
 /// an election.
 async fn check_alone(group: &GroupConfig, is_first_node: bool) -> anyhow::Result<()> {

@@ -1,5 +1,6 @@
-//! Makes a Raft group copy its state to this node again if the group's folder turned out to be an old copy.
-//! Until the state is copied, this node neither votes nor confirms entries in the group, and is not ready.
+//! Recovers from an old copy: a Raft group's folder that lacks entries or votes which this node has confirmed
+//! (see `generation`). The group then copies its state to this node again. Until the state is copied, this
+//! node neither votes nor confirms entries in the group, and is not ready.
 
 use std::time::Instant;
 

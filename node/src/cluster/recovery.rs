@@ -94,8 +94,9 @@ async fn keep_alone(
     folder.delete_old_copy()
 }
 
-/// Marks all other known nodes in the bucket, so that they do not serve with their old data if they start
-/// again. Must be called before [`force_single_voter`], which deletes these nodes from the saved node list.
+/// Raises the generation of all other known nodes in the bucket. If such a node starts again, its data
+/// therefore counts as an old copy and is not served. Must be called before [`force_single_voter`], which
+/// deletes these nodes from the saved node list.
 pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     let (folder, credentials) = folder_of_node(config)?;
     let Identity { cluster, node } = credentials.facts.identity;
@@ -106,7 +107,7 @@ pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     Ok(generation::give_up(&bucket, &others).await?)
 }
 
-/// Returns which messages would lack their bodies if this standby used its own copy of the bodies. Returns
+/// Returns the messages whose bodies are missing from this standby's own copy of the body store. Returns
 /// `None` if the standby has no such copy, or already uses the copy as its body store. `remains` is the
 /// result of [`recovery_state`].
 pub async fn missing_bodies(

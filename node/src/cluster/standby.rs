@@ -21,8 +21,8 @@ use crate::config::Config;
 use crate::limits;
 use crate::server::body_storage;
 
-/// This node as a standby. It is a learner of the group `mail`, just as every backup node is a learner of the
-/// group `config`.
+/// This node as a standby. Every node in a backup region is a learner of the Raft group `config`. A standby
+/// is also a learner of the group `mail`.
 pub struct Standby {
     node: NodeId,
     mail: Arc<Group>,
@@ -133,7 +133,8 @@ impl Standby {
         let begun = Instant::now();
         let data = RehearsedData { metadata, bucket: self.bucket.clone(), records, cluster_key };
         let result = standby::rehearse(data).await?;
-        // `sterna region promote` opens the groups three times and compares the bodies, then the server starts.
+        // The groups are opened four times: three times by `sterna region promote`, and once when the server
+        // starts. The command also compares the bodies.
         let promotion = limits::PROMOTION_BASE_TIME + 4 * self.opened_in + begun.elapsed();
         Ok(Drill { result, promotion })
     }

@@ -1,6 +1,6 @@
-//! What a node states about its data in the handshake: the generation of the data, and the incarnation of
-//! each group's folder. While the bucket is unavailable, a node learns its last generation from the other
-//! nodes, which remember it.
+//! What a node reports about its data in the handshake: the generation (a counter that reveals old copies of
+//! the data folder), and the incarnation (an id) of each Raft group's folder. A node normally reads its last
+//! generation from the bucket. While the bucket is unavailable, it learns that number from the other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

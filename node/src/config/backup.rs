@@ -38,7 +38,7 @@ pub struct BackupSection {
     pub credentials_file: Option<PathBuf>,
     /// PEM file with an additional CA certificate for the endpoint; the system's CAs stay trusted.
     pub authority: Option<PathBuf>,
-    /// URL of a proxy; `None`: no proxy, whatever the environment variables say.
+    /// URL of a proxy. If `None`, no proxy is used, even if environment variables name one.
     pub proxy: Option<String>,
     /// Time between two automatic backups. With 0, no automatic backups are made.
     pub interval_seconds: u64,

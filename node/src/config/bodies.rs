@@ -8,10 +8,10 @@ use sterna_storage::bodies::{BodyStoreConfig, BucketConfig, BucketKind, Credenti
 
 use super::error::InvalidSetting;
 
-/// Default deletion delay if a backup of the metadata contains the bodies too.
+/// Default of `grace_seconds` when the bodies are backed up together with the metadata.
 const OWN_GRACE_SECONDS: u64 = 60 * 60;
-/// Default deletion delay if a backup of the metadata lacks the bodies. Backups up to this age can be
-/// restored.
+/// Default of `grace_seconds` when backups of the metadata do not contain the bodies. Deleted bodies are kept
+/// this long, so a metadata backup up to this age can still be restored.
 pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
 
 /// `[bodies]`
@@ -43,7 +43,7 @@ pub struct BodiesSection {
     pub credentials_file: Option<PathBuf>,
     /// PEM file with an additional CA certificate for the endpoint; the system's CAs stay trusted.
     pub authority: Option<PathBuf>,
-    /// URL of a proxy; `None`: no proxy, whatever the environment variables say.
+    /// URL of a proxy. If `None`, no proxy is used, even if environment variables name one.
     pub proxy: Option<String>,
     /// Timeout for connecting.
     pub connect_timeout_seconds: u64,
@@ -54,7 +54,8 @@ pub struct BodiesSection {
     /// While the bucket is unavailable, bodies larger than `staging_octets` are stored with the metadata.
     /// This setting limits the total size of such bodies, in octets.
     pub away_octets: u64,
-    /// Bodies up to this size are committed with the metadata and packed into segments later.
+    /// Bodies up to this size are staged: they are committed with the metadata and packed into segments
+    /// later.
     pub staging_octets: usize,
     /// Segment size: a segment is written once this many staged octets are waiting.
     pub segment_octets: usize,

@@ -14,7 +14,7 @@ pub struct DoctorSection {
     pub daily: bool,
     /// Hour of the daily run, in UTC.
     pub hour: u8,
-    /// An external domain. A check connects to this domain's mail hosts to test that mail can leave.
+    /// An external domain. A check connects to this domain's mail hosts to test outbound delivery.
     pub outbound_domain: Option<DomainName>,
     /// NTP server with which a check compares the clock.
     pub time_server: Option<SocketAddr>,

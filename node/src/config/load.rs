@@ -44,8 +44,8 @@ impl Config {
         validate::warnings(self).into_iter().chain(validate::short_host_name(self)).collect()
     }
 
-    /// Adds a listen address for the port to which the ACME authority connects, unless the configuration
-    /// already names listen addresses for that protocol.
+    /// Adds a listen address for the port on which the certificate authority checks the ACME challenge. Does
+    /// nothing if the configuration already has listen addresses for the challenge's protocol.
     fn open_challenge_port(&mut self) {
         let (addresses, port) = match self.acme.challenge {
             ChallengeKind::Http => (&mut self.public.http, 80),

@@ -31,7 +31,7 @@ pub(super) fn any_address(port: u16) -> Vec<SocketAddr> {
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ServerSection {
-    /// Host name for greetings and headers; `None`: the machine's host name.
+    /// Host name for greetings and headers. Defaults to the machine's host name.
     pub host_name: Option<DomainName>,
     /// Names for MX and SRV records. If the list is empty, the host name is used.
     pub public_names: Vec<DomainName>,
@@ -61,9 +61,9 @@ impl Default for ServerSection {
 pub struct MetadataSection {
     /// Storage engine.
     pub engine: MetadataEngine,
-    /// FoundationDB cluster file; `None`: the client library's default.
+    /// FoundationDB cluster file. If `None`, the client library uses its default file.
     pub cluster_file: Option<PathBuf>,
-    /// FoundationDB client library; `None`: the system's.
+    /// FoundationDB client library. If `None`, the system's library is used.
     pub client_library: Option<PathBuf>,
     /// Key prefix in FoundationDB. Different prefixes separate clusters that share one database.
     pub prefix: String,
@@ -241,7 +241,7 @@ pub struct HttpSection {
     /// Listen addresses for the admin API and health checks. These ports have no TLS, so use a loopback
     /// address or a reverse proxy with TLS.
     pub listen: Vec<SocketAddr>,
-    /// File with the admin API token, created if missing; `None`: `admin.token` in the data folder.
+    /// File with the admin API token, created if missing. Defaults to `admin.token` in the data folder.
     pub token_file: Option<PathBuf>,
 }
 
@@ -265,7 +265,7 @@ pub struct MonitoringSection {
 #[derive(Debug, Clone, PartialEq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterSection {
-    /// Listen addresses for other nodes; empty: this server is not a node of a cluster.
+    /// Listen addresses for other nodes. If the list is empty, this server is not a node of a cluster.
     pub listen: Vec<SocketAddr>,
     /// Host and port at which other nodes reach this one. The environment variable
     /// `STERNA_CLUSTER_ADDRESS` takes precedence.
@@ -305,7 +305,8 @@ pub struct LoginSection {
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
-    /// Whether a hint of each password is stored. Hints are used to prioritize logins during an attack.
+    /// Whether a hint (4 bits of a keyed hash) is stored for each password. During an attack, passwords that
+    /// match their hint are checked first.
     pub stored_hints: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,

@@ -127,7 +127,7 @@ impl Config {
         open.map(|(service, port, _)| (service, port)).collect()
     }
 
-    /// Returns whether a backup of the metadata lacks the message bodies. That is the case if the bodies are
+    /// Returns whether message bodies are stored apart from the metadata. That is the case if the bodies are
     /// in a bucket, in a folder outside the data folder, or shared by a cluster.
     pub(super) fn has_separate_bodies(&self) -> bool {
         self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)

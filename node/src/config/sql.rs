@@ -47,7 +47,7 @@ impl SqlSection {
         self.0.password_file.iter_mut().chain(&mut self.0.authority)
     }
 
-    /// Returns a warning if hashes leave the machine without TLS.
+    /// Returns a warning if password hashes are read from another machine without TLS.
     pub(super) fn warning(&self) -> Option<String> {
         let plain = self.0.servers.iter().find(|server| !self.0.tls && !is_loopback(&server.host))?;
         Some(format!("login.sql reads password hashes from {plain} without TLS: remove tls = \"off\""))

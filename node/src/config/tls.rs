@@ -9,8 +9,8 @@ use sterna_gateway::net::CertificateFiles;
 #[derive(Debug, Clone, PartialEq, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsSection {
-    /// PEM file with the certificate and its intermediates; `None`: a self-signed certificate is created in
-    /// the data folder.
+    /// PEM file with the certificate and its intermediates. If `None`, a self-signed certificate is created
+    /// in the data folder.
     pub certificate: Option<PathBuf>,
     /// PEM file with the private key.
     pub key: Option<PathBuf>,

@@ -1,4 +1,5 @@
-//! Serves the files of the console, with headers that stop the browser from loading other origins.
+//! Serves the files of the console, with headers that stop the browser from loading resources from other
+//! origins.
 
 use axum::Router;
 use axum::http::header::{

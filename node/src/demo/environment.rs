@@ -14,8 +14,8 @@ use super::client::Endpoint;
 /// The demo's domain. `.test` is reserved for such uses (RFC 6761 §6.2).
 pub(super) const DOMAIN: &str = "demo.test";
 
-/// The ports that the demo chooses from. They are below the ephemeral ports, so that no outgoing connection
-/// takes one while its server is not running.
+/// The ports that the demo chooses from. They are below the ephemeral range, so that no outgoing connection
+/// takes a demo server's port while that server is down.
 const PORT_RANGE: Range<u16> = 10_000..32_000;
 
 /// One of the two users.

@@ -17,8 +17,8 @@ pub(super) async fn send(stage: &DemoServer, screen: Screen) -> anyhow::Result<S
     submit(&server, [&stage.people.ann, &stage.people.bob], SUBJECT, screen).await
 }
 
-/// Sends a message from the first person to the second over submission (RFC 8314: implicit TLS). Returns the
-/// queue id in the server's reply.
+/// Submits a message over implicit TLS (RFC 8314). The first person is the sender, and the second is the
+/// recipient. Returns the queue id from the server's reply.
 pub(super) async fn submit(
     server: &Endpoint,
     [from, to]: [&Person; 2],

@@ -10,7 +10,8 @@ use super::environment::Person;
 use super::mail;
 use super::terminal::{Screen, duration};
 
-/// Environment variable with the password. An argument would be visible to all local users.
+/// Environment variable with the password. The password is not a command-line argument, because all local
+/// users can see arguments.
 const PASSWORD: &str = "STERNA_PROBE_PASSWORD";
 
 /// Interval between two checks of INBOX.

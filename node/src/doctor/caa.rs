@@ -136,8 +136,8 @@ mod tests {
         use State::{Ok, Optional, Problem};
         let known = Orders { names: Vec::new(), issuers: &["ca.example"], method: "dns-01" };
         let other = Orders { issuers: &[], ..known.clone() };
-        // A tag with `!` is critical. The three expected states are for a host, for a wildcard, and for an
-        // authority with an unknown CAA name.
+        // In this table, `!` marks a critical tag. Each row expects three states: for a host name, for a
+        // wildcard, and for an authority whose CAA name is unknown.
         for (published, expected) in [
             (&["iodef mailto:a@a.example", "new x"][..], [Ok, Ok, Ok]),
             (&["issue other.example", "!issue  CA.example ; a=b"], [Ok, Ok, Optional]),

@@ -1,7 +1,7 @@
-//! Creates a cluster that has no node yet. First the new id is saved on this disk, then the id is written to
-//! the bucket's ownership marker, then the node's files are created. This order lets an interrupted run
-//! continue. It also keeps a node that has lost its disk from creating a second cluster in the bucket of the
-//! first.
+//! Creates a new cluster with this node as its first member. First the cluster's id is saved on this disk,
+//! then the id is written to the bucket's ownership marker, then the node's files are created. This order
+//! lets an interrupted run continue. It also keeps a node that has lost its disk from creating a second
+//! cluster in a bucket that is already in use.
 
 use std::path::Path;
 
@@ -24,8 +24,8 @@ pub(in crate::cluster) struct Founding<'a> {
 }
 
 impl Founding<'_> {
-    /// Returns whether an earlier run of this node has marked the bucket. If so, this node creates the
-    /// cluster, whatever the other nodes answer.
+    /// Returns whether an earlier run of this node has written the bucket's ownership marker. If so, this
+    /// node creates the cluster, whatever the other nodes answer.
     pub(in crate::cluster) async fn has_begun(&self) -> anyhow::Result<bool> {
         let saved = ClusterFolder::below(self.data).new_cluster()?;
         Ok(saved.is_some() && self.bucket.owner().await?.map(ClusterId) == saved)

@@ -12,8 +12,8 @@ use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
-/// Minimum length in octets. A server that pretends to be a node receives a proof, and could use that proof
-/// to guess a short secret offline.
+/// Minimum length of the secret, in octets. An attacker that poses as a node receives the client's proof, and
+/// could use that proof to guess a short secret offline.
 const SHORTEST: usize = 16;
 /// Label of the exported keying material (RFC 5705).
 const EXPORTER: &[u8] = b"EXPORTER-sterna-cluster-secret";

@@ -23,8 +23,8 @@ use crate::limits;
 use crate::server::body_storage;
 use crate::server::readiness::Readiness;
 
-/// Returns once this machine is a node of a cluster. Without `cluster.voters` it only checks that the node
-/// was not removed. Reports in `health` what the node is waiting for.
+/// Waits until this machine is a node of a cluster, and reports in `health` what it is waiting for. If
+/// `cluster.voters` is not set, it does not wait, and only checks that the node was not removed.
 pub(crate) async fn ensure_member(config: &Config, health: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);

@@ -45,8 +45,8 @@ impl Facts<'_> {
         for address in self.listed {
             let there = self.nodes.addresses.iter().filter(|(_, known)| *known == address);
             let answering = there.map(|(node, _)| *node).filter(|node| !self.silent.contains(node));
-            // If two nodes with this address answer, one of them is about to report a new address, so the
-            // address is skipped for now.
+            // If two nodes with this address answer, one of them has moved and will soon report its new
+            // address. Skip this address until then.
             let [new] = answering.collect::<Vec<_>>()[..] else { continue };
             match old_voter(new) {
                 Some((old, _)) if !is_voter(new) => return Some(Change::Replace { old: *old, new }),

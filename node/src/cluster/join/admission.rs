@@ -127,11 +127,12 @@ impl Registrar {
     ) -> Result<JoinResponse, Error> {
         let invalid = |reason: String| Error::Invalid(reason.into());
         asking.hello.check_version().map_err(invalid)?;
-        // The key is checked first, so that a request with the wrong key does not consume a use of the token.
+        // The cluster key is checked before the token, so that a request with the wrong cluster key does not
+        // consume a use of the token.
         self.check_known_key(asking.known_key.as_deref())?;
         let token: JoinSecret = asking.token.parse()?;
         let request = STANDARD.decode(&asking.request).map_err(|error| invalid(error.to_string()))?;
-        // Verifying a signature costs more than looking up a token, so the token is checked first.
+        // The token is checked before the request's signature, because verifying a signature costs more.
         let claimed = CertificateRequest::claimed_fingerprint(&request).map_err(unreadable)?;
         self.roster.check_token(&token, &claimed, now).await?;
         let request = CertificateRequest::read(&request).map_err(unreadable)?;

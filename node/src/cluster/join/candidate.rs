@@ -30,7 +30,8 @@ pub(in crate::cluster) struct Candidate {
 }
 
 impl Candidate {
-    /// Prepares the data folder. Repeated calls use the same key, and so get the same node number.
+    /// Prepares the data folder. Repeated calls use the same node key, so the cluster assigns the same node
+    /// number when a join is retried.
     pub(in crate::cluster) fn prepare(data: &Path) -> anyhow::Result<Self> {
         let folder = check_unused(data)?;
         let cluster_key_file = data.join("cluster.key");

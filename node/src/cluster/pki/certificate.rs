@@ -238,7 +238,7 @@ impl CertificateInfo {
         self.from <= now && now < self.until
     }
 
-    /// Returns whether the certificate was issued to a frontend, which is recognized by its short lifetime.
+    /// Returns whether the certificate was issued to a frontend. Such a certificate has a short lifetime.
     pub fn is_frontend(&self) -> bool {
         self.until.since(self.from) <= limits::FRONTEND_CERTIFICATE_LIFETIME + limits::CERTIFICATE_SKEW
     }

@@ -1,6 +1,6 @@
 //! Renews the node certificate when a third of its lifetime is left; connections stay open. The key pair
-//! stays the same, because other nodes recognise this node by its key. Nodes that were disconnected during
-//! the renewal therefore still recognise this node.
+//! stays the same. Other nodes recognize this node by its key, so they accept the new certificate even if
+//! they were disconnected during the renewal.
 
 use std::time::Duration;
 

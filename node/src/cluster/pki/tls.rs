@@ -60,8 +60,8 @@ pub(in crate::cluster) fn client_config(
     Ok(config)
 }
 
-/// Returns the client configuration for join requests: sends no certificate, and accepts any node whose CA
-/// has this public key.
+/// Returns the client configuration for join requests. The client sends no certificate. It accepts any node
+/// that was certified by a CA with the key fingerprint `authority`.
 pub(in crate::cluster) fn join_client_config(authority: Fingerprint) -> Result<ClientConfig, Error> {
     client_without_certificate(Trust::Hash(authority), JOINING)
 }
@@ -281,7 +281,8 @@ impl ClientCertVerifier for ClientVerifier {
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.inner.verify_client_cert(certificate, others, now)?;
         match self.judge.judge(certificate) {
-            // This error causes the TLS alert from which a node learns that it was removed while it was down.
+            // This error sends a TLS alert to the peer. A node that was removed while it was down learns of
+            // its removal from this alert.
             Err(IdentityError::Excluded(Exclusion::Removed(_))) => {
                 Err(Error::InvalidCertificate(CertificateError::Revoked))
             }

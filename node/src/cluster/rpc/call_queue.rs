@@ -20,7 +20,7 @@ use super::connect::{self, Dialer, Sender, read_response};
 use super::handshake::{self, error_chain};
 use crate::limits;
 
-/// Octets per permit of the octet semaphore.
+/// Octets per permit of the semaphore that limits the total size of calls in flight.
 const UNIT_OCTETS: usize = 1024;
 
 /// Queue of calls to one node on one channel.

@@ -15,7 +15,8 @@ use tokio::sync::{Notify, mpsc};
 use crate::cluster::pki::identity::Incarnation;
 use crate::limits;
 
-/// Process runs of other nodes that are connected now. Clones share one table.
+/// The nodes that are connected now, each with its process run (the `Incarnation`, which changes at every
+/// start). Clones share one table.
 #[derive(Debug, Clone)]
 pub(in crate::cluster) struct ConnectedNodes(Arc<Shared>);
 
@@ -52,8 +53,8 @@ struct DuplicateSighting {
 pub(in crate::cluster) struct DuplicateNode {
     /// Address of the first run.
     pub(in crate::cluster) first: IpAddr,
-    /// Whether both processes are certainly running. Within the grace period, the first one may have stopped
-    /// without closing its connections.
+    /// Whether both processes are certainly running. This is false during the grace period, because the first
+    /// process may have stopped without closing its connections.
     pub(in crate::cluster) is_certain: bool,
     /// Whether the duplicate should be logged; false if it was reported recently.
     pub(in crate::cluster) is_news: bool,

@@ -207,8 +207,8 @@ pub(in crate::cluster) struct OrderTicket {
     after: Option<oneshot::Sender<Option<Before>>>,
 }
 
-/// Resolves when the previous ticket is dropped. If that ticket was cancelled while it was still waiting,
-/// yields the cancelled ticket's predecessor, which must be awaited next.
+/// A link to the previous ticket, which resolves when that ticket is dropped. If the previous ticket was
+/// itself still waiting, the link yields that ticket's own `Before`, which must be awaited next.
 struct Before(oneshot::Receiver<Option<Before>>);
 
 impl CallOrder {
@@ -251,7 +251,7 @@ impl Before {
     }
 }
 
-/// Drops a chain iteratively: recursion would overflow the stack on a long one.
+/// Drops a chain of `Before` links in a loop, because recursion would overflow the stack on a long chain.
 impl Drop for Before {
     fn drop(&mut self) {
         let mut next = self.end();

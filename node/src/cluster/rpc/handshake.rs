@@ -53,7 +53,7 @@ pub(in crate::cluster) fn lane(path: &str) -> Option<Channel> {
     LANES.into_iter().find(|lane| self::path(*lane) == path)
 }
 
-/// Returns whether a response with this status means that nothing was executed.
+/// Returns whether a response with this status means that no part of the call was executed.
 pub(in crate::cluster) fn is_refusal(status: StatusCode) -> bool {
     status.is_client_error() || status == StatusCode::SERVICE_UNAVAILABLE
 }

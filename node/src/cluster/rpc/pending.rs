@@ -1,6 +1,6 @@
 //! Limits unauthenticated connections to the cluster port. The limit is needed because any client can connect
-//! and then send nothing. Above the limit, the source with the most connections loses its oldest connection,
-//! so that nodes can always connect.
+//! and then send nothing. Above the limit, a new connection is still accepted, so that nodes can always
+//! connect. To make room, the IP address with the most connections loses its oldest connection.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;

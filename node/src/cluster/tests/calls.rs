@@ -238,7 +238,7 @@ async fn calls_arrive_in_order() {
     let node = realm.start(1, scribe.clone());
     let caller = caller(realm.live(7), &node);
     let request = |number: u64| {
-        // Some requests are long, so that shorter requests that were sent later arrive first.
+        // Some requests are large, so that later, smaller requests can overtake them on the connection.
         let rest = if number.is_multiple_of(100) { 200_000 } else { 8 };
         let mut octets = number.to_be_bytes().to_vec();
         octets.resize(8 + rest, 0);

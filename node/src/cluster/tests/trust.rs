@@ -141,8 +141,8 @@ async fn removed_node_is_disconnected_immediately() {
     assert_not_sent(call(&caller, "x").await, "not a node of this cluster");
 }
 
-/// A node gives up its data when a TLS alert says that it was removed. Anyone at another node's address can
-/// send that alert before the handshake ends, so such an early alert must be ignored.
+/// A node stops using its data when a TLS alert says that it was removed. Until the TLS handshake ends, the
+/// peer is not authenticated and anyone could send that alert. Such an early alert must therefore be ignored.
 #[tokio::test]
 async fn only_known_node_reports_removal() {
     let realm = TestPki::new().await;

@@ -15,7 +15,10 @@ export function absence(address) {
   return card(t('Absence note and rules'), content);
 }
 
-/** Reads the console's script. If another script is active, the console's script will include it. */
+/**
+ * Reads the Sieve script in which the console stores the note and the rules. If another Sieve script is
+ * active, the console's script will include that script, so that both run.
+ */
 async function load(address) {
   const scripts = await get(path(['accounts', address, 'scripts']));
   const other = scripts.find((one) => one.active && one.name !== SCRIPT)?.name ?? null;

@@ -17,7 +17,7 @@ export function whenLoggedOut(listener) {
   onLogout = listener;
 }
 
-/** Returns a path with its parts and parameters encoded. Empty parameters are left out. */
+/** Builds a URL path from encoded segments and query parameters. Empty parameters are left out. */
 export function path(parts, parameters = {}) {
   const encoded = parts.map((part) => encodeURIComponent(part)).join('/');
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== null && value !== '');

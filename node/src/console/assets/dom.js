@@ -30,7 +30,7 @@ const ICONS = {
   mine: 'M4 5h16v14H4zM4 7l8 6 8-6',
 };
 
-/** Returns the icon of a page. Screen readers skip it: the text beside it says the same. */
+/** Returns the icon of a page. Screen readers skip the icon, because a text label is next to it. */
 export function icon(name) {
   const space = 'http://www.w3.org/2000/svg';
   const svg = document.createElementNS(space, 'svg');

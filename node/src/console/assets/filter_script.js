@@ -14,7 +14,7 @@ function quote(text) {
   return `"${text.replace(/\r?\n/g, '\r\n').replace(/["\\]/g, '\\$&')}"`;
 }
 
-/** Returns the offset of this browser's time zone on a day: `+0200`. */
+/** Returns the UTC offset of this browser's time zone on the given day, such as `+0200`. */
 function zone(day) {
   const minutes = -new Date(`${day}T12:00`).getTimezoneOffset();
   const pad = (number) => String(number).padStart(2, '0');

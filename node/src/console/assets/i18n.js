@@ -1,4 +1,4 @@
-// Languages of the console. English texts are the keys of the other languages.
+// Languages of the console. The English text is the key under which each translation is looked up.
 
 import { chinese } from './zh.js';
 

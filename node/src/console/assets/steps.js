@@ -1,4 +1,4 @@
-// Messages of the trace with their steps.
+// Shows messages from the message trace, each with the steps of its delivery.
 
 import { get, path } from './api.js';
 import { h } from './dom.js';

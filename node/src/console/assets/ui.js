@@ -23,7 +23,8 @@ const SEARCH_PAUSE = 250;
 /** A field that calls `search` with its text after a pause in typing. Leaving the page cancels the call. */
 export function searchInput(search, attributes) {
   const input = h('input', { type: 'search', autocomplete: 'off', ...attributes });
-  // Compares URLs as well, because on navigation the URL changes shortly before the page is replaced.
+  // `isConnected` alone does not show that the user has left the page, because the URL changes shortly before
+  // the page is replaced. So the URL is compared as well.
   const page = () => location.hash.split('?')[0];
   let pause;
   input.addEventListener('input', () => {
@@ -100,7 +101,7 @@ export async function attempt(work) {
   }
 }
 
-/** Returns the form's texts by name, trimmed, and the state of its checkboxes. */
+/** Returns the form's values by name. Checkboxes give booleans. Texts are trimmed, except for passwords. */
 export function values(form) {
   const found = {};
   for (const input of form.elements) {

@@ -27,7 +27,7 @@ export async function showDomain(name, session) {
   ];
 }
 
-/** What name servers return, compared with what the domain needs. */
+/** Compares the published DNS records with the records that the domain needs. */
 function checks(name) {
   const content = h('div');
   const run = async () => {

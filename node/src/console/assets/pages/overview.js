@@ -50,7 +50,7 @@ function zones(domains) {
   return card(title, h('ul', { class: 'findings' }, domains.items.map(zone)));
 }
 
-/** One domain with the result of its check, which may take some seconds. */
+/** Shows one domain with the result of its DNS check. The check may take some seconds. */
 function zone(domain) {
   const [state, text] = [h('span', {}, badge(t('Checking'))), h('span', { class: 'small muted' })];
   checkDomain(domain.name).then(({ kind, label, detail }) => {

@@ -1,4 +1,4 @@
-// What has happened to messages.
+// Searches the message trace, which records what has happened to each message.
 
 import { get, path } from '../api.js';
 import { fill, h } from '../dom.js';
