@@ -184,8 +184,8 @@ impl DoctorStore {
         self.page(ACCEPTANCE, None, limits::ACCEPTED_FINDINGS).await
     }
 
-    /// Stores an acceptance, or replaces the acceptance with the same id. `TooLarge` if there would be more
-    /// than [`limits::ACCEPTED_FINDINGS`].
+    /// Stores an acceptance, or replaces the acceptance with the same id. Fails with `TooLarge` if the number
+    /// of acceptances would exceed [`limits::ACCEPTED_FINDINGS`].
     pub async fn accept(&self, acceptance: &Acceptance) -> Result<()> {
         let accept = async |tx: &mut Transaction| {
             let own = key(ACCEPTANCE, &acceptance.id);

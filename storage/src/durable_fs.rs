@@ -37,8 +37,8 @@ pub fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Locks the folder against other processes for as long as the returned file is open. `Unavailable` if
-/// another process holds the lock.
+/// Locks the folder against other processes for as long as the returned file is open. Fails with
+/// `Unavailable` if another process holds the lock.
 pub fn lock_folder(path: &Path) -> Result<File> {
     let lock = fs::OpenOptions::new().create(true).truncate(false).write(true).open(path.join("lock"))?;
     match lock.try_lock() {

@@ -41,7 +41,8 @@ pub const KEYWORDS_OCTETS: usize = 80_000;
 /// Longest summary stored with a message, in octets. The store rejects a longer summary with `TooLarge`. The
 /// gateway therefore omits such a summary, and derives it from the body when needed.
 pub const SUMMARY_OCTETS: usize = 64 * 1024;
-/// Longest local header of a delivered message, in octets. Stored in the same value as the summary.
+/// Longest local header of a delivered message, in octets. The local header holds one recipient's
+/// Return-Path, Delivered-To and trace fields. It is stored in the same value as the summary.
 pub const PREFIX_OCTETS: usize = 16 * 1024;
 /// Maximum messages in one chunk of a snapshot. Changing one message copies its chunk (16 octets per
 /// message).
@@ -49,7 +50,7 @@ pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
 /// Size at which a change log value is closed, in octets. The value stays below [`VALUE_OCTETS`] even if its
 /// last change has the longest possible flags.
 pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
-/// Commits to a mailbox between two checks of its change log.
+/// A mailbox's change log is checked each time the mailbox has had this many commits.
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
 /// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
 /// superset of the changes.
@@ -68,11 +69,11 @@ pub const CHECKPOINT_PART_UIDS: u32 = if cfg!(test) { 8 } else { 4096 };
 pub const CHECKPOINT_PART_OCTETS: usize = if cfg!(test) { 48 } else { 90_000 };
 /// Maximum parts of a checkpoint written in one transaction: 1 MB at most.
 pub const CHECKPOINT_STEP_PARTS: usize = 64;
-/// Commits to a mailbox between two checks of its checkpoint.
+/// A mailbox's checkpoint is checked each time the mailbox has had this many commits.
 pub const CHECKPOINT_CHECK_COMMITS: u64 = 256;
-/// New messages between two checks of the checkpoint.
+/// A mailbox's checkpoint is also checked each time the mailbox has received this many new messages.
 pub const CHECKPOINT_CHECK_MESSAGES: u32 = 1024;
-/// A checkpoint is renewed after at most this many commits, whatever the size of the mailbox. Replaying that
+/// A checkpoint is renewed after at most this many commits, even in a very large mailbox. Replaying that
 /// many commits takes some milliseconds. This limit is far below [`VIEW_CATCH_UP_COMMITS`].
 pub const CHECKPOINT_BEHIND_COMMITS: u64 = 2 * 1024;
 /// A checkpoint of n messages is renewed after n / `CHECKPOINT_MESSAGES_A_COMMIT` commits. That costs at most
@@ -128,8 +129,9 @@ pub const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
 /// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
 /// UIDs, even though each very large COPY leaves a gap of [`BULK_INSERT_UID_GAP`].
 pub const SKIPPED_UIDS: u32 = 1 << 24;
-/// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. No mailbox
-/// gets that far in normal use, so the higher bits show whether a MODSEQ is older than the last loss.
+/// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. In normal
+/// use, no mailbox has enough commits to reach such a multiple. The higher bits therefore change only at a
+/// loss, and show whether a MODSEQ is older than the last loss.
 pub const SKIPPED_MODSEQ_BITS: u32 = 40;
 /// Mailbox ids and UIDVALIDITY values that an account skips after a data loss: more than the maximum number
 /// of its mailboxes.
@@ -144,8 +146,7 @@ pub const DELIVERY_BATCH_MESSAGES: usize = 128;
 pub const DELIVERY_BATCH_OCTETS: usize = 1_000_000;
 /// Maximum deliveries queued for one mailbox. Further ones fail with `Overloaded`.
 pub const DELIVERIES_WAITING: usize = 4_096;
-/// Maximum octets of deliveries queued for one mailbox: about as much as the mailbox commits in a few
-/// seconds.
+/// Maximum octets of deliveries queued for one mailbox. Committing that much takes a few seconds.
 pub const DELIVERIES_WAITING_OCTETS: usize = 64 << 20;
 /// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
 /// without the index takes only a few milliseconds.
@@ -214,10 +215,10 @@ pub const TRANSACTION_ATTEMPTS: u32 = 64;
 /// Retention of an operation's result under its id: longer than any caller keeps retrying. An operation
 /// repeated later takes effect again.
 pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
-/// Retention of a commit's result under an id that only its caller knows. It covers the caller's retries,
-/// plus the 23 hours by which the store clock may lag on a machine that was suspended. Each STORE, EXPUNGE,
-/// COPY or change of mailboxes stores about 45 octets for this time, so a million commands per day take
-/// 45 MB.
+/// How long a commit's result is kept if only the caller knows its operation id. This time covers the
+/// caller's retries, plus the 23 hours by which the store clock may lag on a machine that was suspended. Each
+/// STORE, EXPUNGE, COPY or change of mailboxes stores a result of about 45 octets, so a million commands per
+/// day take 45 MB.
 pub const COMMIT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNKNOWN_TIMEOUT.as_secs());
 /// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
@@ -411,9 +412,9 @@ pub const QUEUE_LISTED_BATCH: usize = 1000;
 pub const QUEUE_LISTED_OCTETS: usize = 4 << 20;
 /// Maximum unreadable queue entries that a node remembers, so that it skips them.
 pub const QUEUE_UNREADABLE: usize = 10_000;
-/// A node can add a queue entry as already claimed. If the result of that commit is unknown, the node keeps
-/// looking for the entry for this long. The commit can still take effect if its leader regains the quorum.
-/// After this timeout, that is no longer possible.
+/// A node can add a queue entry and claim it in the same commit. If the result of that commit is unknown, the
+/// entry may still appear later, when the leader regains its quorum. The node therefore keeps looking for the
+/// entry for this long. After this timeout, the commit can no longer take effect.
 pub const LATE_ENTRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a node looks for the entries described at [`LATE_ENTRY_TIMEOUT`]. In unit tests it looks
 /// whenever it searches for due entries.
@@ -577,8 +578,8 @@ const _: () = assert!(
 /// Maximum passes of a migration. If the source keeps changing, the migration then gives up. If the source is
 /// idle, the second pass finds no differences.
 pub const MIGRATION_PASSES: u32 = 5;
-/// How long a migration retries an unavailable database before its run ends: longer than an election or a
-/// recovery.
+/// How long a migration retries an unavailable database before it gives up. This is longer than an election
+/// or a recovery takes.
 pub const MIGRATION_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 60 });
 /// Objects that a migration copies in parallel, to hide the bucket's latency.
 pub const MIGRATION_OBJECTS_CONCURRENCY: usize = 8;
@@ -608,8 +609,8 @@ pub const BACKUP_CONCURRENCY: usize = 4;
 pub const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 /// A running backup saves its progress each time it has copied this many objects.
 pub const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
-/// Number of snapshots that a backup tries before it accepts that an object is missing. It tries again
-/// because garbage collection may delete an object that only an older snapshot needs.
+/// Number of snapshots that a backup tries before it accepts that an object is missing. Garbage collection
+/// may delete an object after the snapshot was taken, and a newer snapshot no longer needs that object.
 pub const BACKUP_SNAPSHOTS: u32 = 4;
 /// Pieces of metadata that an open backup keeps in memory.
 pub const BACKUP_CHUNKS_CACHED: u64 = 64;

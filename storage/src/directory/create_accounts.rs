@@ -122,8 +122,8 @@ impl Directory {
     }
 }
 
-/// Returns the domain of each free address, or `None` if the address is an account already. If an address is
-/// listed more than once, only its first occurrence counts as free.
+/// Returns, for each address, its domain if the address is free, or `None` if an account already has it. If
+/// an address is listed more than once, only its first occurrence counts as free.
 async fn find_free_addresses(
     tx: &mut Transaction,
     addresses: &[Address],

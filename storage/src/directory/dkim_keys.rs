@@ -54,8 +54,8 @@ impl Shared {
         encode_bounded(&record)
     }
 
-    /// Decodes the record of a domain. `Corrupt` if a key was encrypted with another cluster key or for
-    /// another domain.
+    /// Decodes the record of a domain. Fails with `Corrupt` if a DKIM key was encrypted with another cluster
+    /// key or for another domain.
     pub(super) fn decode_domain(&self, value: &[u8]) -> Result<Domain> {
         self.open_domain(DomainRecord::decode(value)?)
     }

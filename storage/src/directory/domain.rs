@@ -40,8 +40,8 @@ impl NewDomain {
 }
 
 impl Directory {
-    /// Creates a domain. The first domain becomes the default domain for login names without `@`. `Exists` if
-    /// the name is a domain or alias domain already.
+    /// Creates a domain. The first domain becomes the default domain for login names without `@`. Fails with
+    /// `Exists` if the name is a domain or alias domain already.
     pub async fn create_domain(&self, new: NewDomain) -> Result<Arc<Domain>> {
         let domain = Domain {
             id: DomainId(self.new_id().await?),
@@ -101,9 +101,9 @@ impl Directory {
         self.domain(name).await?.ok_or_else(|| missing(name))
     }
 
-    /// Deletes a domain with its aliases and alias domains. `Invalid` while it has accounts, so that no mail
-    /// is deleted by mistake. [`Directory::deleted_domains`] lists the deleted domain until all data that is
-    /// encrypted with the domain's key has been removed.
+    /// Deletes a domain with its aliases and alias domains. Fails with `Invalid` while the domain has
+    /// accounts, so that no mail is deleted by mistake. [`Directory::deleted_domains`] lists the deleted
+    /// domain until all data that is encrypted with the domain's key has been removed.
     pub async fn delete_domain(&self, name: &DomainName) -> Result<()> {
         let deleted = Mutex::new(None);
         self.change(async |tx| {
@@ -182,7 +182,7 @@ impl Directory {
         Ok(Page { items: domains.collect::<Result<_>>()?, next })
     }
 
-    /// Creates an alias domain. `Exists` if the name is a domain or alias domain already.
+    /// Creates an alias domain. Fails with `Exists` if the name is a domain or alias domain already.
     pub async fn create_alias_domain(&self, name: &DomainName, target: &DomainName) -> Result<AliasDomain> {
         self.change(async |tx| {
             let id = domain_in(tx, target).await?;

@@ -61,8 +61,8 @@ pub enum GroupSenders {
     Named,
 }
 
-/// Accounts that may use a group's address as sender. This enum is stored, so the rules for changing
-/// [`GroupSenders`] apply to it too.
+/// Accounts that may use a group's address as sender. This enum is stored, so only append variants, and
+/// introduce a new data format for each addition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SendAs {
@@ -181,8 +181,8 @@ pub(super) fn contains(list: &[Address], address: &Address) -> bool {
 
 impl Directory {
     /// Creates a group without members. Initially anyone may write to a plain group, and only members may
-    /// write to a mailing list. `Exists` if the address is in use; `Invalid` while a node runs a release that
-    /// does not support groups.
+    /// write to a mailing list. Fails with `Exists` if the address is in use, and with `Invalid` while a node
+    /// runs a release that does not support groups.
     pub async fn create_group(&self, new: NewGroup) -> Result<AddressGroup> {
         let id = self.new_id().await?;
         let domain = self.domain(new.address.domain()).await?;
@@ -276,7 +276,7 @@ impl Directory {
         .await
     }
 
-    /// Returns the group with exactly this address. The address may also use an alias domain.
+    /// Returns the group for this address. The domain may be the domain's own name or an alias domain.
     pub async fn group(&self, address: &Address) -> Result<Option<AddressGroup>> {
         let lookup = self.lookup();
         let Some(domain) = lookup.domain_id(address.domain()).await? else {

@@ -115,8 +115,7 @@ pub(super) fn accounts(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(ACCOUNT).finish(), after.map(account))
 }
 
-/// Returns the local part in the form in which it is compared: case-folded, since mail systems ignore case in
-/// practice.
+/// Case-folds a local part for comparison, since mail systems ignore case in practice.
 pub(super) fn folded(local_part: &str) -> String {
     local_part.to_lowercase()
 }
@@ -404,9 +403,9 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The change log, and the keys that record its start and its latest entry. Migration skips all these keys
-/// for two reasons: versionstamps are valid only within one database, and only running processes need the
-/// log.
+/// The change log, and the keys that record its start and its latest entry. A migration to another database
+/// skips all these keys for two reasons: versionstamps are valid only within one database, and only running
+/// processes need the log.
 pub(crate) fn all_of_log() -> impl Iterator<Item = KeyRange> {
     [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
 }

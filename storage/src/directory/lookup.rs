@@ -47,7 +47,7 @@ impl Directory {
     }
 
     /// Returns the account of an open session, or `None` if the account's domain is disabled. The result may
-    /// be stale. `Unavailable` if the database has been unavailable for longer than
+    /// be stale. Fails with `Unavailable` if the database has been unavailable for longer than
     /// `DirectoryConfig::stale_login_limit`.
     pub async fn account_of_enabled_domain(&self, id: AccountId) -> Result<MaybeStale<Option<Arc<Account>>>> {
         let lookup = self.lookup();
@@ -59,16 +59,16 @@ impl Directory {
         Ok(MaybeStale { found, is_current: lookup.is_current() })
     }
 
-    /// Returns the account with exactly this address. The address may also use an alias domain. Ignores
-    /// aliases and catch-all.
+    /// Returns the account for this address. The domain may be the domain's own name or an alias domain. Does
+    /// not resolve aliases or a catch-all.
     pub async fn account_by_address(&self, address: &Address) -> Result<Option<Arc<Account>>> {
         let lookup = self.lookup();
         lookup.reject_stale_absence(lookup.account_by_address(address).await?)
     }
 
     /// Returns the account for a login name: an address, or a local part in the default domain. A disabled
-    /// account is returned, but an account of a disabled domain is not. `Unavailable` if the database has
-    /// been unavailable for longer than `DirectoryConfig::stale_login_limit`.
+    /// account is returned, but an account of a disabled domain is not. Fails with `Unavailable` if the
+    /// database has been unavailable for longer than `DirectoryConfig::stale_login_limit`.
     pub async fn account_by_login(&self, login: &str) -> Result<Option<Arc<Account>>> {
         let lookup = self.lookup();
         let found = lookup.account_by_login(login).await?;

@@ -166,8 +166,8 @@ pub struct ScramVerifier {
 /// The [`ScramVerifier`] of one password, encrypted with the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ScramKeys {
-    /// Short hash of the password's stored hash. It ties the keys to that password, so replacing the password
-    /// by any means invalidates the keys.
+    /// Short fingerprint of the stored password hash. It ties the keys to that password, so replacing the
+    /// password by any means invalidates the keys.
     pub(super) password: [u8; 16],
     pub(super) sealed: Vec<u8>,
 }
@@ -210,8 +210,8 @@ pub struct Account {
     /// Whether browser logins need a code in addition to the password. If so, mail programs need an app
     /// password.
     pub second_factor: bool,
-    /// Keys that verify its passwords by SCRAM. A password that was set as a hash has no keys until it is
-    /// first used.
+    /// Keys that verify the account's passwords by SCRAM. A password that was set as a hash has no keys until
+    /// the password is first used.
     pub scram: Vec<ScramKeys>,
 }
 
@@ -232,8 +232,8 @@ pub struct Alias {
     pub targets: Vec<Address>,
 }
 
-/// An additional name of a domain. An address with this name is equivalent to the same local part in the
-/// target domain.
+/// An additional name of a domain. An address in the alias domain is equivalent to the address with the same
+/// local part in the target domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AliasDomain {
     /// The additional name.

@@ -5,7 +5,8 @@ use super::Directory;
 use crate::types::Secret;
 
 /// Number of distinct hint values. A wrong password matches a hint with a probability of 1 in `HINTS`. With
-/// more values, an attacker who has stolen both the data and the cluster key could skip more hashes.
+/// more values, an attacker who has stolen both the data and the cluster key could rule out more password
+/// guesses by the hint alone, without computing their hashes.
 const HINTS: u8 = 16;
 
 impl Directory {

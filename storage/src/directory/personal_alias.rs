@@ -79,8 +79,8 @@ impl PersonalAliasRecord {
 
 impl Directory {
     /// Creates an alias that delivers to an account. The caller must choose an address at which no other
-    /// account expects mail. `Denied` if the domain allows no personal aliases; `TooLarge` if the account has
-    /// reached the domain's limit; `Exists` if the address is in use.
+    /// account expects mail. Fails with `Denied` if the domain allows no personal aliases, with `TooLarge` if
+    /// the account has reached the domain's limit, and with `Exists` if the address is in use.
     pub async fn create_personal_alias(&self, owner: AccountId, alias: &PersonalAlias) -> Result<()> {
         let missing = || Error::NotFound(format!("account {owner}").into());
         self.change(async |tx| {

@@ -26,8 +26,9 @@ const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
-    /// be an alias that has this account as its only target. `Exists` if the new address is in any other use;
-    /// `Invalid` if it is in another domain. After an interruption, repeating the call completes the rename.
+    /// be an alias that has this account as its only target. Fails with `Exists` if the new address is in use
+    /// in any other way, and with `Invalid` if it is in another domain. After an interruption, repeating the
+    /// call completes the rename.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {

@@ -17,8 +17,8 @@ use crate::{Error, Result, limits};
 pub enum Resolution {
     /// The domain is not in this directory.
     NotLocal {
-        /// Whether this result is known to be current. While the database is unavailable, the domain may have
-        /// been created on another node.
+        /// Whether this result is known to be current. While the database is unavailable, this node cannot
+        /// rule out that another node has created the domain.
         is_current: bool,
     },
     /// The domain is in this directory, but the address does not exist (`550 5.1.1`).
@@ -279,8 +279,8 @@ impl Lookup<'_> {
         Err(nobody(domain.name.as_str()))
     }
 
-    /// Returns whether mail to the address reaches any recipient. Role addresses and catch-alls do not count,
-    /// because they may lead back to this address.
+    /// Returns whether mail to the address reaches any recipient. The check ignores role addresses and
+    /// catch-alls, because they may lead back to this address.
     async fn leads_somewhere(&self, address: &Address) -> Result<bool> {
         let (mut seen, mut work) = (HashSet::new(), vec![self.place(address).await?]);
         while let Some(place) = work.pop() {

@@ -99,8 +99,9 @@ impl Directory {
         Some(ScramVerifier { iterations: record.iterations, keys: Secret::new(keys) })
     }
 
-    /// Returns whether every valid login password has usable SCRAM keys. `known` is the account that lacked
-    /// keys in the last check. That account is checked first, which usually avoids scanning all accounts.
+    /// Returns whether every valid login password has usable SCRAM keys. `known` holds the account that
+    /// lacked keys in the last check, if any. That account is checked first: it usually still lacks keys, and
+    /// then the other accounts need not be scanned.
     pub async fn has_all_scram_keys(&self, known: &mut Option<AccountId>) -> Result<bool> {
         if let Some(id) = *known
             && self.account(id).await?.is_some_and(|account| !self.has_scram_keys(&account))

@@ -158,8 +158,9 @@ impl Directory {
         .await
     }
 
-    /// Renames a script of an account; an active script stays active. `NotFound` if no script is named
-    /// `from`; `Exists` if a script is already named `to`; `Invalid` if the new name is not allowed.
+    /// Renames a script of an account. An active script stays active. Fails with `NotFound` if no script is
+    /// named `from`, with `Exists` if a script is already named `to`, and with `Invalid` if the new name is
+    /// not allowed.
     pub async fn rename_script(&self, account: AccountId, from: &str, to: &str) -> Result<()> {
         check_name(to)?;
         let owner = ScriptOwner::Account(account);

@@ -1,5 +1,5 @@
-//! A secret that all nodes share. It is the key for the tokens in outgoing mail, for example in return paths.
-//! The installation verifies these tokens when they come back.
+//! A secret that all nodes share. Outgoing mail carries tokens that are computed from it, for example in
+//! return paths. The installation verifies these tokens when they come back.
 
 use super::keys;
 use super::store::Directory;

@@ -23,8 +23,9 @@ use crate::kv::{Database, KeyRange, RangeOptions, Transaction};
 use crate::types::{AccountId, OperationId, Secret};
 use crate::{Error, Result, limits};
 
-/// A handle on the directory; cheap to clone. The affected cache entries are dropped within milliseconds of a
-/// change on any node. For a change made on this node, they are dropped before the call returns.
+/// A handle on the directory; cheap to clone. Lookups are cached. When any node makes a change, the affected
+/// cache entries are dropped within milliseconds. For a change made on this node, they are dropped before the
+/// call returns.
 #[derive(Clone)]
 pub struct Directory {
     pub(super) shared: Arc<Shared>,
@@ -203,8 +204,8 @@ impl Directory {
         Ok(first..first + count)
     }
 
-    /// Returns one page of a range, with at most `limit` items. `read` converts a key and its value, or
-    /// returns `None` to skip them.
+    /// Returns one page of a range, with at most `limit` items. `read` converts a key-value pair into an
+    /// item, or returns `None` to skip the pair.
     pub(super) async fn page<T>(
         &self,
         range: KeyRange,

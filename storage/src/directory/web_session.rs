@@ -26,8 +26,8 @@ pub struct WebSession {
     pub created: Timestamp,
     /// When the session expires, by the wall clock.
     pub expires: Timestamp,
-    /// Hash of the account's password hash at the time of the login. It makes the session end when the
-    /// password changes.
+    /// Fingerprint of the account's password hash at the time of the login. When the password changes, the
+    /// fingerprint no longer matches and the session ends.
     pub password_mark: [u8; 16],
     /// IP address of the login; `None` if an earlier release created the session.
     pub source: Option<IpAddr>,

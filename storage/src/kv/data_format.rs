@@ -37,7 +37,7 @@ impl DataFormat {
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LEGAL_HOLD;
 
-    /// Encodes this format as one octet, which a node appends to other data to announce its format.
+    /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub(crate) fn octet(self) -> u8 {
         self.0
     }

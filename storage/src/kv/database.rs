@@ -168,8 +168,8 @@ impl Database {
         self.run_once_with_retention(operation, limits::OPERATION_RETENTION, body)
     }
 
-    /// Like [`Database::run_once`], but retains the result for the duration `kept`. That duration must be
-    /// longer than any caller keeps retrying.
+    /// Like [`Database::run_once`], but retains the result for the duration `kept`. Choose `kept` so that
+    /// every caller has stopped retrying before the result expires.
     pub fn run_once_with_retention<'a, T, F>(
         &'a self,
         operation: OperationId,
@@ -213,8 +213,8 @@ impl Database {
         Ok(removed)
     }
 
-    /// Clears a range with any number of keys, in several transactions, since one transaction clears at most
-    /// [`limits::CLEAR_RANGE_KEYS`]. Meant for background workers. Keys added meanwhile may remain.
+    /// Clears a range of any size. One transaction clears at most [`limits::CLEAR_RANGE_KEYS`] keys, so this
+    /// may take several transactions. Meant for background workers. Keys added meanwhile may remain.
     pub async fn clear_range_in_batches(&self, mut range: KeyRange) -> Result<()> {
         loop {
             let from = range.clone();

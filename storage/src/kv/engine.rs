@@ -80,8 +80,8 @@ pub enum Mutation {
 }
 
 impl Mutation {
-    /// Returns the key range that the mutation writes. `None` for a versionstamped key, because that key is
-    /// unknown until the commit, so no transaction can have read it.
+    /// Returns the key range that the mutation writes, for conflict checks. Returns `None` for a
+    /// versionstamped key: that key is unknown until the commit, so no transaction can have read it.
     pub fn write_range(&self) -> Option<KeyRange> {
         match self {
             Self::Set(key, _) | Self::Clear(key) => Some(KeyRange::key(key)),
@@ -157,7 +157,7 @@ pub type Watch = futures::future::BoxFuture<'static, Result<()>>;
 /// replica, because commits based on stale reads would be wrong.
 #[async_trait]
 pub trait LocalReplica: Send + Sync {
-    /// Returns the value of a key. `Unavailable` or `Closed` if the replica may not be read any more.
+    /// Returns the value of a key. Fails with `Unavailable` or `Closed` if the replica can no longer be used.
     async fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
 
     /// Returns the next pairs of the range, all from one state. Fails like [`LocalReplica::get`].

@@ -6,8 +6,8 @@
 //! | `I id` | the result |
 //! | `i shard slot id` | empty |
 //!
-//! A slot is ten minutes of the store clock. The 16 shards spread the writes of concurrent commits over the
-//! key space.
+//! `slot` is the ten-minute interval of the store clock in which the result expires. The index is split into
+//! 16 shards, which spread the writes of concurrent commits over the key space.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;

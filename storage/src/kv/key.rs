@@ -74,7 +74,7 @@ pub mod subspace {
     pub const TLS_POLICY: u8 = b'p';
     /// Counters that all nodes share, by hour.
     pub const COUNTER: u8 = b'r';
-    /// Search index: its parts by mailbox, and the mailboxes that are due for indexing.
+    /// Parts of each mailbox's search index, and the list of mailboxes that are due for indexing.
     pub const SEARCH: u8 = b'x';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';

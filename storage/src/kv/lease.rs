@@ -69,8 +69,9 @@ impl Lease {
     }
 
     /// Tries to acquire or renew the lease. Returns `None` on success. If another node holds the lease and
-    /// runs this release or a newer one, changes nothing and returns the lease's value. `taken` is a value
-    /// that is known to have expired: a lease with that value is taken over.
+    /// runs this release or a newer one, the call changes nothing and returns the lease's value. The
+    /// exception is a lease whose value equals `taken`: the caller knows that it has expired, so it is taken
+    /// over.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)

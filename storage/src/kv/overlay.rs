@@ -119,7 +119,7 @@ impl Overlay {
         if reverse { entries.next_back() } else { entries.next() }
     }
 
-    /// Returns the first part of the range that is not cleared, in reading direction.
+    /// Returns the first subrange, in reading direction, that the transaction has not cleared.
     pub(super) fn uncleared(&self, range: &KeyRange, reverse: bool) -> Option<KeyRange> {
         let KeyRange { mut begin, mut end } = range.clone();
         if reverse {

@@ -31,8 +31,8 @@ pub trait Record: Serialize + DeserializeOwned {
         Err(Error::Corrupt(format!("unknown record version {version}").into()))
     }
 
-    /// Decodes a stored record. `Corrupt` if its version is unknown or it is malformed. Trailing fields that
-    /// did not exist when the record was written get their `#[serde(default)]`.
+    /// Decodes a stored record. Fails with `Corrupt` if the record is malformed or has an unknown version.
+    /// Trailing fields that did not exist when the record was written get their `#[serde(default)]`.
     fn decode(value: &[u8]) -> Result<Self> {
         match value.split_first() {
             Some((version, rest)) if *version == Self::VERSION => {

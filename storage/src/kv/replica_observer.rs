@@ -1,4 +1,4 @@
-//! Observes the writes that this node's member of a replicated group applies.
+//! Observes the writes that this node applies as a member of a Raft group.
 
 use super::lsm::write_batch::WriteBatch;
 

@@ -1,5 +1,5 @@
 //! Retry policy for transactions: back off and retry, or return the error. The number of retries is limited.
-//! Once the outcome of a commit is unknown, a time limit applies instead.
+//! After a commit with an unknown outcome, the retries are limited by time instead of by number.
 
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ impl RetryPolicy {
                     format!("transaction still conflicts after {} runs", self.runs).into(),
                 ));
             }
-            // A permanent error means that this run got far enough to see that no earlier run was committed.
+            // A permanent error means that this run could read the store, and found that no earlier run was
+            // committed. The outcome is therefore no longer unknown.
             Some(_) if !error.is_temporary() => return Err(error),
             // Returning the temporary error would imply that nothing was changed, but an earlier run may have
             // been committed.

@@ -184,7 +184,7 @@ impl Transaction {
     }
 
     /// Returns a watch that completes once the key may have changed since this transaction's read version.
-    /// This transaction's own commit counts too.
+    /// A change made by this transaction's own commit also completes the watch.
     pub async fn watch(&mut self, key: &[u8]) -> Result<Watch> {
         validation::check_key(key)?;
         let at = self.read_version().await?;

@@ -40,7 +40,7 @@ impl Mutation {
 }
 
 impl CommitRequest {
-    /// Fails with `TooLarge` or `Invalid` if no [`super::Transaction`] could have produced this commit.
+    /// Fails with `TooLarge` or `Invalid` if this commit breaks a rule that [`super::Transaction`] enforces.
     pub(crate) fn check(&self) -> Result<()> {
         self.mutations.iter().try_for_each(Mutation::check)?;
         let conflicts = self.read_conflicts.iter().chain(&self.write_conflicts);

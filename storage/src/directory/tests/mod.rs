@@ -1,4 +1,5 @@
-//! Tests of the directory on the in-memory engine: tables of resolutions, the change log, and a model.
+//! Tests of the directory on the in-memory engine. They cover address resolution and the change log, and
+//! compare the directory with a naive model.
 
 mod administration;
 mod change;

@@ -7,8 +7,9 @@
 //! | `t` | the time last written |
 //!
 //! Each process extrapolates from its last reading by its monotonic clock. A sync writes the extrapolated
-//! time if it is ahead of the stored time. An interval that several processes have measured is therefore not
-//! counted twice, and an interval that no process has measured is not counted at all.
+//! time if it is ahead of the stored time. Because a sync replaces the stored time instead of adding to it,
+//! an interval that several processes have measured counts only once. An interval that no process has
+//! measured does not count at all.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +61,7 @@ impl Clock {
             write(tx, at);
             Ok(at)
         });
-        // `since` is taken after the read has finished, so extrapolating from it cannot run ahead.
+        // `since` is taken after the read has finished, so the extrapolated time may lag but is never ahead.
         let known = Mutex::new(LastReading { at: found.await?, since: monotonic() });
         let sync_lock = tokio::sync::Mutex::default();
         Ok(Self { inner: Arc::new(Inner { engine, known, sync_lock }) })

@@ -135,8 +135,8 @@ async fn reads_are_of_one_version(database: Database) {
     assert!(keys(&mut database.begin(), KeyRange::new("a", "z"), None, false).await.is_empty());
 }
 
-/// Reads with `read`, lets another transaction write the key `meanwhile`, then writes the key `out` and
-/// commits.
+/// Starts a transaction and runs `read` in it. Another transaction then writes the key given in `meanwhile`.
+/// Finally the first transaction writes the key "out" and commits.
 async fn interleave(
     database: &Database,
     meanwhile: &'static str,

@@ -1,4 +1,5 @@
-//! The engine: one connection, over which our reads and commits run as FoundationDB transactions.
+//! The engine. It holds one connection, and runs Sterna's reads and commits as FoundationDB's own ("native")
+//! transactions.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -14,7 +14,7 @@
 //!   submits them with the commit.
 //! - **Unknown results:** FoundationDB's automatic idempotency is experimental and not used. Operation ids
 //!   ([`crate::kv::Database::run_once`]) are used instead.
-//! - **Timeouts:** the client library retries until a cluster responds. Here each call ends after
+//! - **Timeouts:** the client library would retry until the cluster responds. This module ends a call after
 //!   [`crate::limits::FOUNDATIONDB_READ_TIMEOUT`] or [`crate::limits::FOUNDATIONDB_COMMIT_TIMEOUT`].
 
 mod config;

@@ -33,8 +33,8 @@ pub struct LocalConfig {
     pub log_segment_octets: u64,
     /// How long a read version can be used.
     pub transaction_life: Duration,
-    /// A log segment that is kept only for large values is scanned repeatedly. This is the interval before
-    /// the first scan. The interval doubles with each scan.
+    /// Interval before a log segment is first scanned for live values. The interval doubles with each scan.
+    /// Only segments that are kept just for their large values are scanned.
     pub value_look: Duration,
 }
 
@@ -69,7 +69,8 @@ struct Inner {
 
 impl LocalEngine {
     /// Opens the folder and recovers: reads the tree, then replays the log entries that the tree lacks.
-    /// `Unavailable` if another process has the folder open; `Corrupt` if acknowledged data is missing.
+    /// Fails with `Unavailable` if another process has the folder open, and with `Corrupt` if acknowledged
+    /// data is missing.
     pub async fn open(config: LocalConfig) -> Result<Arc<Self>> {
         let opened = tokio::task::spawn_blocking(move || Self::open_blocking(config)).await;
         opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?

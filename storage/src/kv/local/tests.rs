@@ -85,8 +85,8 @@ async fn acknowledged_commits_survive_close_and_drop() {
     assert_filled(&database, 300, 300).await;
 }
 
-/// A commit that the log has rejected must leave no trace in the conflict window. The next writer of the key
-/// must get `DiskFull`. A conflict would be wrong, because no retry could resolve it.
+/// A commit that the log has rejected must not count in later conflict checks. The next writer of the same
+/// key must get `DiskFull`. A conflict would be wrong, because no retry could resolve it.
 #[tokio::test(flavor = "multi_thread")]
 async fn commit_rejected_by_full_disk_causes_no_conflict() {
     let (folder, disk) = (tempfile::tempdir().expect("a folder"), SimulatedDisk::default());

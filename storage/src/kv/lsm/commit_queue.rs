@@ -48,8 +48,8 @@ pub(crate) struct PendingCommit {
 pub(crate) enum CommitError {
     /// Error for the caller.
     Error(Error),
-    /// This node is not the leader, or has stopped being the leader. Nothing was changed; the leader can
-    /// commit the transaction.
+    /// This node is not the leader, or has stopped being the leader. Nothing was changed, so the transaction
+    /// can be retried on the current leader.
     NotLeader,
 }
 

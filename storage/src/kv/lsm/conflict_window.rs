@@ -87,8 +87,9 @@ impl ConflictWindow {
     }
 
     /// Rolls back the versions later than `applied`. These versions were not committed and will be reused.
-    /// Their keys count as written at `applied`, so that current reads of those keys do not conflict. Older
-    /// reads may conflict needlessly, because the previous write versions are lost.
+    /// The keys that they wrote now count as written at `applied`, so a read at `applied` does not conflict.
+    /// A read at an older version may conflict needlessly, because the window no longer knows when those keys
+    /// were really last written.
     pub(crate) fn roll_back(&mut self, Version(applied): Version) {
         self.points.values_mut().for_each(|version| *version = applied.min(*version));
         self.ranges.iter_mut().for_each(|(version, _)| *version = applied.min(*version));

@@ -107,13 +107,13 @@ impl LsmStore {
         Ok(self.tree.range::<&[u8], _>(bounds, snapshot_seqno(at), None))
     }
 
-    /// Reads a separated value that was found at version `at`. Once that version has expired, the value's log
-    /// segment may be gone, and the read then fails with `TooOld`.
+    /// Reads a value from the log, following a pointer that the tree held at version `at`. Once that version
+    /// has expired, the value's log segment may be gone, and the read then fails with `TooOld`.
     pub(crate) fn value_read_at(&self, at: u64, place: ValuePointer) -> Result<Bytes> {
         self.value_at(place).map_err(|error| if at < self.oldest_version() { Error::TooOld } else { error })
     }
 
-    /// Reads a separated value and verifies its checksum.
+    /// Reads a value from the log, following its pointer, and verifies its checksum.
     pub(crate) fn value_at(&self, place: ValuePointer) -> Result<Bytes> {
         let value = self.log.read_at(place.position, place.length as usize)?;
         if crc32c::crc32c(&value) != place.crc {

@@ -1,8 +1,10 @@
 //! An LSM tree over the log. This module applies log entries to the tree; [`super::read`] reads from the
 //! tree.
 //!
-//! The sequence number of an item is its version times 16. Flush and compaction use the numbers between two
-//! versions. A reader therefore sees either the old set of files or the new set, never a mixture.
+//! The sequence number of an item is its version times 16. This leaves a gap after each version, and a flush
+//! or compaction takes its sequence number from that gap. A reader therefore sees either the files from
+//! before the flush or compaction or the files from after it, never a mixture.
+//!
 //! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
 //! The position at which that prefix ends is stored under [`values::APPLIED`].
 
@@ -193,8 +195,8 @@ impl LsmStore {
         applied.version = last;
         applied.unsealed_octets += entry.batch.len() as u64;
         self.tree.insert(values::APPLIED, encode_applied(&applied), item_seqno(last));
-        // Separated values fill the log, not the memtable. The memtable is therefore also rotated after a
-        // certain number of log octets, which limits how much a restart has to replay.
+        // Long values stay in the log and do not fill the memtable. The memtable is therefore also rotated
+        // after a certain number of log octets, which limits how much a restart has to replay.
         let is_full =
             memtable >= self.memtable_octets || applied.unsealed_octets >= limits::MEMTABLE_LOG_OCTETS;
         if is_full {
@@ -326,8 +328,8 @@ impl LsmStore {
         Ok(())
     }
 
-    /// Deletes the pointer index key of a log position that no longer holds a live value. The deletion is not
-    /// logged: if a crash undoes it, the next scan repeats it.
+    /// Removes a log position from the index of value pointers, once the position no longer holds a live
+    /// value. The deletion is not logged: if a crash undoes it, the next scan of the segment repeats it.
     pub(crate) fn delete_pointer_index(&self, position: Position) {
         self.tree.remove(values::pointer_index_key(position), item_seqno(self.latest_version()) + 1);
     }

@@ -1,5 +1,6 @@
-//! Finds log segments without live values, so that they can be deleted. Relocates the last few values of a
-//! segment to the tree.
+//! Garbage collection of separated values: long values that stay in the log, while the tree holds only a
+//! pointer to them. Finds log segments without live values, so that these segments can be deleted. If a
+//! segment has only a few live values left, moves them into the tree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -27,8 +27,8 @@ pub(crate) struct TreeWorkers {
 pub(crate) struct WorkerConfig {
     /// How long a version stays readable.
     pub(crate) life: Duration,
-    /// A log segment that is kept only for separated values is scanned repeatedly. This is the interval
-    /// before the first scan. The interval doubles with each scan.
+    /// Interval before a log segment is first scanned for live values. The interval doubles with each scan.
+    /// Only segments that are kept just for their separated values are scanned.
     pub(crate) value_scan_interval: Duration,
     /// Whether all log entries count as committed. If so, they are replayed before the threads start.
     pub(crate) replays: bool,

@@ -37,7 +37,7 @@ impl Cluster {
         Some(cluster)
     }
 
-    /// Returns the test double without faults, or the real cluster.
+    /// Returns the real cluster if one is tested, and otherwise a test double that injects no faults.
     pub(super) fn any() -> Self {
         Self::double("").unwrap_or_else(|| {
             let prefix = format!("test-{:016x}", rand::random::<u64>());
