@@ -63,7 +63,7 @@ impl ReportStore {
     }
 
     /// Reads the reports that arrived at most `age` ago, oldest first, one page at a time. Pass the returned
-    /// key as `after` to get the next page. The key is `None` only if the page is empty, which marks the end.
+    /// key as `after` to get the next page. After the last report, returns an empty page and no key.
     pub async fn read(
         &self,
         kind: ReportKind,

@@ -55,7 +55,7 @@ pub enum ResumePoint {
 pub struct PassProgress {
     /// Number of the pass in this run, from 1.
     pub pass: u32,
-    /// Pairs of the source that were compared.
+    /// Number of the source's key-value pairs that were compared.
     pub pairs: u64,
     /// Total octets of the compared pairs.
     pub octets: u64,
@@ -178,10 +178,11 @@ impl MetadataMigration {
         Ok(end)
     }
 
-    /// Writes a difference together with the progress. In a cluster the directory has a database of its own,
-    /// to which this process has exclusive access. A difference in the directory is written to that database
-    /// first. If writing the progress then fails, the next run compares the page again and finds no
-    /// difference.
+    /// Writes a difference to the target and records the migration's progress.
+    ///
+    /// In a cluster the directory has a database of its own, to which this process has exclusive access. A
+    /// difference in the directory is written to that database before the progress is recorded. If recording
+    /// the progress then fails, the next run compares the page again and finds no difference.
     async fn note(&self, difference: Difference, keeper: Option<DatabaseRole>) -> Result<()> {
         let InstallationDatabases { mail, config } = &self.target;
         let is_apart = keeper == Some(DatabaseRole::Config) && !config.same_engine(mail);

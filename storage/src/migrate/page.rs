@@ -6,7 +6,7 @@ use crate::kv::range::key_after;
 use crate::kv::{Database, KeyRange, RangeOptions};
 use crate::{Result, limits};
 
-/// The first pairs of a range: all pairs before the key `end`.
+/// The key-value pairs from the start of a range up to, but not including, the key `end`.
 pub(super) struct Page {
     pub(super) pairs: Vec<(Bytes, Bytes)>,
     /// First key that was not read.

@@ -140,7 +140,7 @@ async fn migration_keeps_store_clock() {
     }
 }
 
-/// Drops a run after this many batches, as if its process were killed.
+/// Starts a migration and drops it after the given number of batches, as if its process were killed.
 async fn killed(
     source: &InstallationDatabases,
     target: &InstallationDatabases,

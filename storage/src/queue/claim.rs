@@ -30,14 +30,15 @@ pub struct Claim {
 const FIRST_EPOCH: u64 = 1;
 
 impl Queue {
-    /// Claims at most `limit` entries that are due at `now`. Also returns entries for which an earlier claim
-    /// had an unknown outcome. This includes the entries passed to [`Queue::note_unknown_claim`].
+    /// Claims at most `limit` entries that are due at `now`. Also returns entries that this node tried to
+    /// claim earlier without learning whether the commit succeeded, including the entries passed to
+    /// [`Queue::note_unknown_claim`].
     pub async fn claim_due(&self, now: Timestamp, limit: usize) -> Result<Vec<Claim>> {
         let mut claims = Vec::new();
         match self.claim_due_into(now, limit, &mut claims).await {
             Err(error) if claims.is_empty() => return Err(error),
-            // These entries are claimed already, so no other worker will take them. Return them to the caller
-            // despite the error.
+            // No other worker will take the entries that were claimed before the error, so they must
+            // still be returned to the caller.
             Err(error) => {
                 tracing::warn!(%error, "claiming due entries failed, continuing with those claimed before")
             }

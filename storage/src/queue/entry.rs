@@ -129,7 +129,7 @@ pub(super) fn entries(after: Option<QueueId>) -> KeyRange {
     range
 }
 
-/// Returns the entry of a `Q` key, and whether the key is its header.
+/// Returns the id of the entry that a `Q` key belongs to, and whether the key is that entry's header key.
 pub(super) fn entry_of(key: &[u8]) -> Result<(QueueId, bool)> {
     let mut reader = KeyReader::new(key, subspace::QUEUE)?;
     let id = QueueId(reader.fixed()?);
@@ -161,7 +161,7 @@ pub(super) fn shard(shard: u8, now: Option<Timestamp>) -> KeyRange {
     KeyRange::new(key(0), key(now.map_or(u64::MAX, |now| due_millis(now) + 1)))
 }
 
-/// Returns due time and entry of a `D` key.
+/// Returns the due time and the entry id in a `D` key.
 pub(super) fn due_of(key: &[u8]) -> Result<(Timestamp, QueueId)> {
     let mut reader = KeyReader::new(key, subspace::DUE)?;
     reader.u8()?;
@@ -184,7 +184,7 @@ pub(super) fn all_claims() -> KeyRange {
     KeyRange::new(Bytes::from_static(&[subspace::DUE, CLAIMED]), Bytes::from_static(&[subspace::DUE + 1]))
 }
 
-/// Returns incarnation and entry of a claim's key.
+/// Returns the incarnation and the entry id in a claim's key.
 pub(super) fn claim_of(key: &[u8]) -> Result<(Incarnation, QueueId)> {
     let mut reader = KeyReader::new(key, subspace::DUE)?;
     reader.u8()?;

@@ -1,7 +1,7 @@
-//! Heartbeats: each incarnation of a node regularly changes its own heartbeat. If a heartbeat stays unchanged
-//! for long enough, measured on the observer's monotonic clock, the claims of that incarnation are taken
-//! over. No wall clock is involved. A node that was only slow notices at its next write that it has lost its
-//! claims.
+//! Heartbeats: each incarnation (one run of a node) regularly changes its own heartbeat. If another node sees
+//! a heartbeat stay unchanged for long enough, it takes over the claims of that incarnation. It measures this
+//! time on its own monotonic clock, so no wall clock is involved. A node that was only slow notices at its
+//! next write that it has lost its claims.
 //!
 //! A heartbeat also states the data format that its process can read.
 

@@ -35,7 +35,8 @@ pub struct SentRecipients {
     pub max_per_day: u32,
 }
 
-/// Start of an account's counting period, by the store clock, and the recipients that are not in the counter.
+/// Value of the key `s account`: the start of the account's counting period, by the store clock, and a
+/// number of recipients. The period's other recipients are in the counter under `s account since`.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SentRecord {
     since: Timestamp,

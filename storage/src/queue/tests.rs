@@ -330,7 +330,8 @@ async fn nodes_never_claim_same_entry() {
     assert_eq!(ids.len(), 100);
 }
 
-/// If such a claim were lost, the entry would stay claimed without a worker until its node stops.
+/// If the node forgot a claim whose commit had an unknown outcome, the entry would stay claimed without a
+/// worker until the node stops.
 #[tokio::test]
 async fn claims_with_unknown_commit_are_recovered() {
     let engine = FaultyEngine::new(1);

@@ -19,7 +19,7 @@ impl UnreadableEntries {
     pub(super) fn add(&self, id: QueueId, error: &Error) {
         let mut entries = self.0.lock();
         if entries.len() >= QUEUE_UNREADABLE {
-            // Entries that are still in the queue will be found and logged again.
+            // Clearing the set is harmless: entries that are still in the queue are found and logged again.
             entries.clear();
         }
         if entries.insert(id) {

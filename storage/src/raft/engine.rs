@@ -1,6 +1,6 @@
-//! The transaction interface on a member: reads are served locally, at versions that the leader has
-//! confirmed, and commits go to the leader. While this member cannot serve, it sends its requests to the
-//! other voters, as a node without a replica does.
+//! Implements the transaction interface on a member of a Raft group. Reads are served locally, at versions
+//! that the leader has confirmed, and commits go to the leader. While this member cannot serve, it sends its
+//! requests to the other voters, as a node without a replica does.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -99,8 +99,8 @@ impl Group {
         self.identity.incarnation
     }
 
-    /// Returns whether a replacement folder is still waiting to be added to the group. `node` and
-    /// `incarnation` identify the folder, which has replaced an old copy.
+    /// Returns whether a folder that has replaced an old copy is still waiting to be added to the group.
+    /// `node` and `incarnation` identify the new folder.
     pub fn awaits(&self, node: NodeId, incarnation: u64) -> bool {
         self.roster().known.get(&node.0).is_some_and(|known| has_replaced(*known, incarnation))
     }

@@ -29,7 +29,7 @@ pub struct Status {
     pub log_entries: u64,
     /// Number of applied entries.
     pub applied_entries: u64,
-    /// Number of entries that the tree's files contain.
+    /// Number of log entries whose writes have been flushed to the files of the LSM tree.
     pub persisted_entries: u64,
     /// Number of purged entries. A voter that needs one of them receives a snapshot.
     pub purged_entries: u64,

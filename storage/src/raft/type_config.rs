@@ -43,7 +43,8 @@ pub(crate) struct MemberInfo {
 
 wire_fields!(MemberInfo { incarnation, era });
 
-/// Payload of a log entry: a tag octet, the term in which the write batch was resolved, the write batch.
+/// Payload of a log entry. It has three parts: a tag octet, the term in which the leader checked the write
+/// batch for conflicts, and the write batch itself.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Proposal(pub(crate) Bytes);
 
@@ -70,7 +71,7 @@ impl Proposal {
         head
     }
 
-    /// Returns the term in which the batch was resolved, and the write batch.
+    /// Returns the term in which the write batch was checked for conflicts, and the batch itself.
     pub(super) fn parts(&self) -> Result<(u64, Bytes)> {
         let mut input = Reader::new(self.0.clone());
         if input.octet()? != PROPOSAL {

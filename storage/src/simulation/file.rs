@@ -59,12 +59,12 @@ impl PowerLoss {
         Self { unit, kept: [0.0, 0.1, 0.5, 0.9, 1.0][random.random_range(0..5)] }
     }
 
-    /// Draws whether one unit is kept.
+    /// Decides at random whether the unsynced data of one page or sector is kept.
     pub fn keeps(&self, random: &mut StdRng) -> bool {
         random.random_bool(self.kept)
     }
 
-    /// Draws how many of the changes had reached the disk for one unit.
+    /// Picks at random how many of the unsynced changes had reached the disk, for one page or sector.
     fn moment(&self, changes: usize, random: &mut StdRng) -> usize {
         if self.keeps(random) {
             changes
@@ -154,8 +154,8 @@ impl SimulatedFile {
     pub fn lose_power(&mut self, loss: &PowerLoss, random: &mut StdRng) {
         let mut durable = self.take_durable();
         let changes = std::mem::take(&mut self.unsynced);
-        // Length changes before the position `until` survive. Whether a write extends the file depends on the
-        // changes before it.
+        // Only the first `until` changes affect the file's length. Whether one of these writes extends the
+        // file depends on the length that the earlier changes left.
         let until = random.random_range(0..=changes.len());
         let mut moments = BTreeMap::new();
         for (at, (change, _)) in changes.iter().enumerate() {
@@ -178,7 +178,7 @@ impl SimulatedFile {
     }
 }
 
-/// Writes the units that are kept, without extending the file.
+/// Writes the pages or sectors that survive the power loss, without extending the file.
 fn keep_some(
     file: &mut [u8],
     offset: usize,

@@ -120,14 +120,15 @@ impl BodyCopy {
         );
     }
 
-    /// Checks and marks the standby's bucket, and removes the leftovers of an interrupted run.
+    /// Checks the standby's bucket, writes its ownership marker, and removes leftovers of an interrupted run.
     async fn prepare(&self) -> Result<()> {
         self.target.check().await?;
         self.copier.abort_uploads().await
     }
 
-    /// Announces this standby regularly, so that packing in the primary region waits until the standby has
-    /// copied each segment. Announcements continue after a failed copy, because the next copy may succeed.
+    /// Regularly announces this standby to the primary region. That region then packs a segment only after
+    /// the standby has copied it. Announcements continue after a failed copy, because the next copy may
+    /// succeed.
     async fn announce(&self) {
         loop {
             let pause = match announce_standby(&self.metadata, self.node()).await {
@@ -325,7 +326,7 @@ pub(super) async fn is_copied(records: &Database, name: ObjectName) -> Result<bo
         .is_some_and(|copied| copied.hash != BEGUN))
 }
 
-/// Returns the next pairs, and removes them from the range. `None` at the end.
+/// Returns the next key-value pairs, and advances the start of the range past them. `None` at the end.
 async fn next_page(
     database: &Database,
     left: &mut KeyRange,

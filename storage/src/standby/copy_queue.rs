@@ -17,7 +17,8 @@ use crate::types::Backoff;
 
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
-/// Typical age of the oldest body in a segment, if packing did not wait for the standby to copy that segment.
+/// Packing may not have waited for the standby to copy a segment. In that case, this is the typical age of
+/// the oldest body in the segment.
 const PACKED_AGE: Duration = Duration::from_secs(60);
 
 /// Shared by the observer of the replica and the tasks that copy.
@@ -117,7 +118,7 @@ impl CopyQueue {
         }
     }
 
-    /// Returns the next object to copy. `None` if all objects are being copied or are waiting for a retry.
+    /// Returns the next object to copy. `None` if each object is already being copied or waits for a retry.
     pub(super) fn next(&self) -> Option<Wanted> {
         let (mut waiting, now) = (self.waiting.lock(), Instant::now());
         let is_due =

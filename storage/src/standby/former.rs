@@ -27,8 +27,9 @@ pub struct FormerPrimary {
 
 impl FormerPrimary {
     /// Opens the databases of the stopped node, and the bucket of its region. `now` is the mail store of this
-    /// installation. `Invalid` if no data loss separates the two installations, or if the release that
-    /// recovered from the loss did not record the state of the mailboxes.
+    /// installation. `Invalid` if this installation has recorded no data loss since the node was in the
+    /// cluster. Also `Invalid` if the release that recovered from the loss did not record the state of the
+    /// mailboxes.
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,

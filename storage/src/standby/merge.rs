@@ -100,7 +100,8 @@ impl AccountMerge<'_> {
         Ok(mailboxes)
     }
 
-    /// Returns the messages of a mailbox that this installation did not have when the regions were separated.
+    /// Returns the messages that a mailbox of the former primary region received after the regions were
+    /// separated.
     async fn received_alone(
         &self,
         account: AccountId,
@@ -136,8 +137,8 @@ impl AccountMerge<'_> {
         let mut unknown = Vec::new();
         for (record, merged_before) in batch.iter().zip(self.mail.imported(account, &ids).await?) {
             if merged_before.is_some() {
-                // The merged copy is among the arrivals. Remove it, so that it is not mistaken for the copy
-                // of another message.
+                // An earlier merge added this message, so `arrivals` lists it. Remove it from that list, so
+                // that it is not mistaken for a duplicate of another message.
                 arrivals.get_mut(&(record.internal_date, record.size_octets)).and_then(Vec::pop);
             } else if !self.was_elsewhere(record).await?
                 && !self.has_arrived(record, account, arrivals).await?
@@ -167,8 +168,8 @@ impl AccountMerge<'_> {
         Ok(false)
     }
 
-    /// Returns whether the same message has arrived here too. That happens if a backup region held the
-    /// message and never learned that its hand-over had succeeded.
+    /// Returns whether the same message has arrived here too. That happens if a backup region handed the
+    /// message to the former primary region, never learned that this had succeeded, and sent it again.
     async fn has_arrived(
         &self,
         record: &MessageMetadata,

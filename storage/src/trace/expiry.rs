@@ -1,4 +1,5 @@
-//! Deletes old periods of the trace, by age and by total size.
+//! Deletes old parts of the trace, by age and by total size. The trace is stored in periods of four hours,
+//! and each period is deleted as a whole.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Keys of the trace and the audit log. All begin with a kind and a period, so that range clears can delete a
-//! period.
+//! Keys of the trace and the audit log. Each key begins with its kind and the number of a four-hour period.
+//! A period can therefore be deleted by clearing key ranges.
 
 use bytes::Bytes;
 
@@ -15,7 +15,7 @@ const WRITTEN: u8 = 0;
 const SIZE: u8 = 1;
 /// Steps, by message.
 const STEPS: u8 = 2;
-/// Messages, by search term.
+/// Index from search terms to messages.
 const TERM: u8 = 3;
 
 /// Length of a period in hours.

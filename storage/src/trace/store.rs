@@ -28,7 +28,8 @@ impl TraceStore {
         Self { database, log: keys::Log::Trace }
     }
 
-    /// Creates a store for the audit log in this database. Its steps are changes, each with an id of its own.
+    /// Creates a store for the audit log in this database. The audit log stores each change as a step, under
+    /// an id of its own.
     pub fn audit(database: Database) -> Self {
         Self { database, log: keys::Log::Audit }
     }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The kind of secret used for a login. It is stored, so a new variant needs a new version of the records
-/// that contain it.
+/// The kind of secret used for a login. This enum is part of stored records, so adding a variant requires a
+/// new version of those records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Credential {
     /// The account's own password, including a password kept in LDAP or SQL.

@@ -116,8 +116,8 @@ impl OperationId {
         Self(rand::random())
     }
 
-    /// Derives an id from these parts and their order, so that a retry on another node finds the first
-    /// result.
+    /// Derives an id from `parts`, whose order matters. A retry on another node derives the same id, and so
+    /// finds the result of the first attempt.
     pub fn derived(parts: &[&[u8]]) -> Self {
         let mut hasher = blake3::Hasher::new();
         for part in parts {

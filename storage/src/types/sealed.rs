@@ -1,5 +1,5 @@
 //! Encrypts secrets with the cluster key before they are stored, so that a stolen copy of the store does not
-//! contain them.
+//! reveal them.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use zeroize::Zeroizing;

@@ -24,7 +24,8 @@ pub struct Config {
     pub folder: PathBuf,
     /// Size at which each file is preallocated.
     pub segment_octets: u64,
-    /// The first entry that must exist. Files that end before it are kept only for separated values.
+    /// Index of the first entry that must exist. Files that end before it are kept only for their separated
+    /// values: large values that the LSM tree reads directly from the log.
     pub first_required: u64,
     /// File system; tests replace it.
     pub files: Arc<dyn FileSystem>,
@@ -93,8 +94,10 @@ impl Log {
 
     /// Appends entries after the last one. Once they are durable, the writer thread calls `done` with the
     /// position of each payload. `done` must not block. Results arrive in the order of the appends.
-    /// `Overloaded` if the queue is full. `done` gets `Unavailable` or `DiskFull` if the write failed, and
-    /// `Unavailable` if an earlier append failed. In these cases the log is unchanged.
+    ///
+    /// Returns `Overloaded` if the queue is full. If the write fails, `done` gets `Unavailable` or
+    /// `DiskFull`. If an earlier append has failed, `done` gets `Unavailable`. After any of these errors the
+    /// log is unchanged.
     pub fn append(
         &self,
         entries: Vec<Entry>,

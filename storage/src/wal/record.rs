@@ -113,8 +113,8 @@ pub fn write(out: &mut Vec<u8>, entry: &Entry, synced: u64) {
     out.extend_from_slice(&(entry.payload.len() as u32).to_le_bytes());
     out.extend_from_slice(&entry.index.to_le_bytes());
     out.extend_from_slice(&entry.term.to_le_bytes());
-    // Files are shorter than 4 GiB. In a longer file, the capped value would still be correct, because at
-    // least that much is synced.
+    // `synced` fits into 32 bits, because files are shorter than 4 GiB. Even for a longer file, capping it
+    // would be safe: the record would only understate how much is synced.
     out.extend_from_slice(&u32::try_from(synced).unwrap_or(u32::MAX).to_le_bytes());
     let header_crc = crc32c::crc32c(&out[begin..][HEADER_CRC_OF]);
     out.extend_from_slice(&header_crc.to_le_bytes());

@@ -42,8 +42,8 @@ pub struct Recovered {
     pub offsets: Vec<u32>,
     /// End of the last good record. A torn tail or zeros follow.
     pub end: u64,
-    /// Synced length according to the records. After a failed sync, data beyond this length may exist only in
-    /// the page cache.
+    /// How many octets of the file were synced, according to the records' headers. After a failed sync, data
+    /// beyond this length may exist only in the page cache.
     pub synced: u64,
     /// Term of the last record.
     pub last_term: u64,

@@ -186,8 +186,8 @@ impl Writer {
         });
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file, even if
-            // creating the next one fails. The next file may still reappear after a power loss, and its first
-            // index must then follow the last entry of this file.
+            // creating the next one fails. A file whose creation failed may still exist after a power loss,
+            // and its first index must then follow the last entry of this file.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);

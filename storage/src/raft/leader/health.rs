@@ -9,7 +9,7 @@ use crate::limits;
 use crate::raft::group::Group;
 
 /// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms no
-/// writes, or its tree is stalled by errors. The task ends when the group does.
+/// writes, or its LSM tree is stalled by errors. The task ends when the group does.
 pub(in crate::raft) async fn check_leader_health(group: Weak<Group>) {
     let mut ticks = tokio::time::interval(limits::RAFT_HEALTH_INTERVAL);
     let (mut synced, mut well_at) = (0, Instant::now());

@@ -16,8 +16,8 @@ impl Group {
     /// has lost contact with the leader; otherwise nothing changes.
     pub(in crate::raft) async fn misses(&self, node: NodeId) {
         let Some(vote) = self.vote_for(node) else { return };
-        // Drop this voter's leader lease by requesting a leadership transfer to the current leader. Such a
-        // transfer makes no node a candidate. openraft has no other call that drops the lease.
+        // This voter must drop its leader lease, and openraft does that only on a leadership transfer. So
+        // request a transfer to the node that is already the leader, which makes no node a candidate.
         let released = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, node.0, None)).await;
         if released.is_err() {
             return;

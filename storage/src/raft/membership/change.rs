@@ -66,8 +66,8 @@ impl Group {
     }
 
     /// Makes `new` a voter and removes the voter `old`. This is a single change, so no intermediate set of
-    /// voters needs `old` for its majority. Only the leader can do this: `Unavailable` on other members, and
-    /// also while `new` is still catching up.
+    /// voters needs `old` for its majority. `Unavailable` if this member is not the leader, or while `new` is
+    /// still catching up.
     pub async fn replace_voter(&self, old: NodeId, new: NodeId) -> Result<()> {
         let replaced = async {
             self.catch_up(new.0).await?;

@@ -42,8 +42,8 @@ impl MemberHistory {
         era_of(self.members.membership())
     }
 
-    /// If a lone survivor continued the group, invalidates the folders of all other nodes, because their
-    /// state may differ from the group's.
+    /// If the group was recovered from a single surviving member, invalidates the folders of all other nodes,
+    /// because their state may differ from the survivor's.
     pub(in crate::raft) fn invalidate_others(&mut self, members: &GroupMembership) {
         if era_of(members) > self.era() {
             self.known.values_mut().for_each(|known| *known = NO_INCARNATION);
@@ -58,9 +58,10 @@ impl MemberHistory {
         self.members = StoredMembers::new(Some(id), members);
     }
 
-    /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if another
-    /// folder has or had the id. A folder that has replaced that other folder is accepted, because a lagging
-    /// member first learns of the replacement from the new folder itself.
+    /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if the history
+    /// records another folder for that id, unless the folder with `incarnation` has replaced that folder.
+    /// This exception is needed because a lagging member first learns of the replacement from the new folder
+    /// itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {

@@ -16,7 +16,8 @@ use crate::raft::rpc::transport::NodeId;
 use crate::raft::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 use crate::{Error, Result, limits};
 
-/// The state that the survivor holds. Later commits are lost, even if a majority acknowledged them.
+/// The state that the survivor holds. A recovery loses all commits after this state, even if a majority
+/// acknowledged them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SurvivorState {
     /// Number of entries in the survivor's log. Entries that were never acknowledged are kept too.

@@ -19,7 +19,7 @@ use crate::{Result, limits};
 /// The data of a group that is closed on this node.
 pub struct SurvivorData(OfflineGroup);
 
-/// The tree, which lacks the log entries that have not been applied.
+/// The group's LSM tree. It does not contain the writes of log entries that have not been applied yet.
 struct PersistedTree(Arc<LsmStore>);
 
 impl SurvivorData {
@@ -28,8 +28,8 @@ impl SurvivorData {
         OfflineGroup::open(config).await.map(Self)
     }
 
-    /// Returns a read-only transaction that sees all log entries. For entries that are not applied yet,
-    /// separated values (such as message bodies) are omitted together with their keys.
+    /// Returns a read-only transaction that sees the writes of all log entries, with one exception. If an
+    /// entry is not applied yet, its separated values (such as message bodies) and their keys are omitted.
     pub fn begin(&self) -> Result<Transaction> {
         let store = self.0.state.store();
         let mut tx = read_replica(Arc::new(PersistedTree(store.clone()))).begin();

@@ -1,5 +1,5 @@
-//! Coalesces identical requests of many callers. A caller that arrives while a request is in flight gets the
-//! response of the next request, so that the response is never older than the caller's call.
+//! Coalesces identical requests of many callers. A caller that arrives while a request is in flight waits for
+//! the next request, because the response to the current one may describe a state from before its arrival.
 
 use std::future::Future;
 use std::sync::Arc;

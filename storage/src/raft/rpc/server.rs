@@ -33,8 +33,8 @@ pub struct GroupRegistry {
     watches: Semaphore,
 }
 
-/// Requests up to this size count towards the limit on the number of requests, but not towards the memory
-/// limit.
+/// Requests up to this size are exempt from the memory limit. They still count towards the limit on the
+/// number of requests.
 const SHORT_OCTETS: usize = 4096;
 
 impl Default for GroupRegistry {
@@ -165,8 +165,9 @@ impl Group {
         false
     }
 
-    /// Returns the membership history as this node knows it. A new recovery epoch takes effect even before
-    /// its log entry is applied, so that a lone survivor rejects the other nodes' folders from the start.
+    /// Returns the membership history as this node knows it. After a recovery from quorum loss, the history
+    /// reflects the recovery even before its log entry is applied. This makes the surviving node reject the
+    /// other nodes' folders from the start.
     pub(in crate::raft) fn roster(&self) -> MemberHistory {
         let mut roster = self.state.roster();
         roster.invalidate_others(self.raft.metrics().borrow_watched().membership_config.membership());

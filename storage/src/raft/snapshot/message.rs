@@ -1,7 +1,7 @@
-//! Snapshots for members that lag too far to catch up from the log. A snapshot consists of all pairs at one
-//! version, in key order, and is sent in parts of about 2 MiB. A lost part is resent, and the receiver's
-//! reply contains the number of parts that it has received. A receiver that restarted gets a new snapshot
-//! from the first key. Received parts take effect only when the last part has arrived.
+//! Snapshots for members that lag too far to catch up from the log. A snapshot consists of all key-value
+//! pairs at one version, in key order, and is sent in parts of about 2 MiB. The receiver replies to each part
+//! with the number of parts that it has received. A lost part is resent. If the receiver restarts, the
+//! transfer starts over with a new snapshot. Received parts take effect only when the last part has arrived.
 
 use bytes::Bytes;
 

@@ -51,8 +51,9 @@ impl SnapshotTransfers {
         self.backoffs.lock().entry(node).or_insert(first).next_delay()
     }
 
-    /// Returns the highest index, in openraft's numbering, that may be purged: `usual`, or less if a target
-    /// still needs entries. `matching` returns the last entry that a node has confirmed.
+    /// Returns the highest log index that may be purged, in openraft's numbering. This is `usual`, or a lower
+    /// index if the receiver of a snapshot still needs entries. `matching` returns the last entry that a node
+    /// has confirmed.
     pub(in crate::raft) fn purge_limit(
         &self,
         usual: u64,

@@ -89,7 +89,8 @@ impl HardStateFile {
         &self.held
     }
 
-    /// Changes the state durably. This call blocks. A change that failed may still appear after a restart.
+    /// Changes the state durably. This call blocks. Even if it returns an error, the change may have reached
+    /// the disk, and then takes effect after a restart.
     pub(in crate::raft) fn change(&mut self, change: impl FnOnce(&mut HardState)) -> Result<()> {
         let mut held = self.held.clone();
         change(&mut held);

@@ -40,8 +40,8 @@ impl LogRetention {
                 continue;
             }
             let trigger = self.raft.trigger();
-            // The snapshot only records a position. openraft purges only entries that a snapshot covers, so
-            // the purge may not take effect until the next round.
+            // openraft purges only entries that a snapshot covers, so request a snapshot first. That snapshot
+            // just records a log position. If it is not ready yet, the purge takes effect in the next round.
             if trigger.snapshot().await.and(trigger.purge_log(upto).await).is_err() {
                 return;
             }

@@ -31,7 +31,7 @@ struct Shared {
     gate: Arc<Gate>,
 }
 
-/// Last durable index, and the error, if any, that has stopped all further writes.
+/// The last durable log index. If an error has stopped all further writes, it is stored here too.
 #[derive(Debug, Clone, Default)]
 struct Durable {
     index: u64,

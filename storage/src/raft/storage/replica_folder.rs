@@ -1,10 +1,10 @@
 //! Works on a group's folder while the group is closed: reads and writes the generation of the folder's data,
 //! and replaces an old copy.
 //!
-//! A node raises the generation regularly, both in this folder and in a place outside its disk. If the
-//! folder's generation is lower than the one stored outside, the folder is an old copy. It then lacks entries
-//! and votes that the node has confirmed. An empty folder takes its place, and the group copies its state
-//! into the empty folder. Meanwhile the old copy stays next to the new folder:
+//! The generation is a counter that a node raises regularly, both in this folder and in a place outside its
+//! disk. If the folder's generation is lower than the one stored outside, the folder is an old copy. It then
+//! lacks entries and votes that the node has confirmed. An empty folder takes its place, and the group copies
+//! its state into the empty folder. Meanwhile the old copy stays next to the new folder:
 //!
 //! | folder | content |
 //! | --- | --- |
@@ -24,8 +24,8 @@ use crate::{Error, Result, durable_fs};
 
 const GENERATION: &str = "generation";
 
-/// A group's folder. Its methods require that no process has the group open. The exceptions are
-/// [`ReplicaFolder::set_generation`] and [`ReplicaFolder::delete_old_copy`].
+/// A group's folder. Only [`ReplicaFolder::set_generation`] and [`ReplicaFolder::delete_old_copy`] may be
+/// called while a process has the group open.
 #[derive(Debug, Clone)]
 pub struct ReplicaFolder(PathBuf);
 

@@ -331,7 +331,7 @@ impl RaftSnapshotBuilder<Types> for NoopSnapshotBuilder {
     }
 }
 
-/// Hashes all user pairs. Members with the same state return the same value.
+/// Hashes all key-value pairs except the engine's own. Members with the same state return the same value.
 pub(in crate::raft) fn hash(store: &Arc<LsmStore>) -> Result<(Version, [u8; 32])> {
     let whole = store.full_scan()?;
     let version = whole.version;

@@ -1,5 +1,5 @@
 //! Runs the conformance suite of the transaction interface against groups, from every kind of node. Also
-//! checks serializability while the leader changes.
+//! checks that a history (a run of concurrent transactions) is serializable while the leader changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

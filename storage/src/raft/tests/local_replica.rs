@@ -1,5 +1,5 @@
-//! Local replicas: members read their own state without the other nodes, and cannot commit transactions that
-//! read a local replica.
+//! Tests local replicas: a member can read its own state without the other nodes, and a transaction that has
+//! read from a local replica cannot be committed.
 
 use bytes::Bytes;
 

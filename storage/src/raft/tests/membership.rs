@@ -115,7 +115,7 @@ async fn concurrent_membership_changes_all_complete() {
     cluster.assert_equal().await;
 }
 
-/// The change continues after its caller is gone, and blocks other changes until it is complete.
+/// A membership change continues after its caller is cancelled, and blocks other changes until it ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn cancelled_membership_change_still_completes() {
     let cluster = Cluster::of(1, 1).await;

@@ -157,7 +157,7 @@ async fn lagging_voter_receives_snapshot_during_writes() {
     assert!(found == value(19, 20_000));
 }
 
-/// More is written during the transfer than the log normally retains for lagging voters.
+/// During the transfer, the test writes more data than the log normally retains for lagging voters.
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_snapshot_is_sent_only_once() {
     let cluster = Cluster::of(3, 6).await;

@@ -140,7 +140,7 @@ fn append_results_arrive_in_order() {
 /// Parts of a failed write must never be taken for an entry or for a damaged entry.
 #[test]
 fn partial_write_leaves_no_entry() {
-    // Shorter cuts would hit the sync marker instead.
+    // With a lower limit, the fault would cut off the write of the sync marker instead of the entry.
     for cut in (HEADER_OCTETS..1150).step_by(7) {
         let disk = SimulatedDisk::default();
         let log = open(&disk).expect("opens");
@@ -191,7 +191,7 @@ fn failed_end_marker_closes_log() {
     assert!(ended);
 }
 
-/// Entries that are appended after a failed skip must be found.
+/// If moving the end of the log forward fails, entries that are appended afterwards must still be found.
 #[test]
 fn failed_skip_leaves_no_gap() {
     for seed in 0..50 {

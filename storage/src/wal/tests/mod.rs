@@ -52,7 +52,7 @@ pub(super) fn truncate(log: &Log, index: u64) -> Result<()> {
     outcome.recv().expect("the writer responds")
 }
 
-/// Continues the log after the index, in term 7.
+/// Moves the end of the log forward to `index`, with term 7.
 pub(super) fn skip(log: &Log, index: u64) -> Result<()> {
     let (done, outcome) = mpsc::channel();
     log.reset_after(index, 7, move |result| drop(done.send(result)))?;
