@@ -33,7 +33,7 @@ const fn figure(key: &'static str, title: &'static str, unit: &'static str, goal
 const RATE: &str = "messages/s";
 
 /// All figures, in the order of the report.
-pub(crate) const FIGURES: [Figure; 86] = [
+pub(crate) const FIGURES: [Figure; 87] = [
     figure("disk-1", "disk: 4 kB write and fdatasync, 1 thread", "writes/s", Goal::Stated),
     figure("disk-16", "the same, 16 threads", "writes/s", Goal::Stated),
     figure("disk-64", "the same, 64 threads", "writes/s", Goal::Stated),
@@ -41,6 +41,7 @@ pub(crate) const FIGURES: [Figure; 86] = [
     figure("smtp-accepted", "the same, until accepted", RATE, Goal::Stated),
     figure("smtp-one", "SMTP until visible in INBOX, all to one mailbox", RATE, Goal::TimesOwn("smtp", 0.5)),
     figure("smtp-cpu", "server CPU per SMTP message, until idle", "ms", Goal::AtMost(1.0)),
+    figure("smtp-one-cpu", "the same, all to one mailbox, with its search index", "ms", Goal::AtMost(1.0)),
     figure(
         "checks-off",
         "SMTP until accepted, 4 kB, 64 connections, mail is not checked",

@@ -10,6 +10,7 @@ use crate::client::smtp::Smtp;
 use crate::client::text::{Kind, MessageSpec, random};
 use crate::client::workers::run_workers;
 use crate::host::meter::pause;
+use crate::host::process::cpu_seconds;
 use crate::server::address;
 
 /// Timeout for the last message to become visible.
@@ -34,6 +35,9 @@ pub(crate) struct Delivered {
     pub(crate) accepted_s: f64,
     /// Seconds from the first octet sent until the last message was visible.
     pub(crate) visible_s: f64,
+    /// CPU seconds that the server had used before the first octet. They include the logins of the IMAP
+    /// clients that count the messages.
+    pub(crate) cpu_before_s: f64,
 }
 
 /// Sends messages to `users` in turn for the duration of a run, waits until all are visible in the INBOXes,
@@ -41,6 +45,7 @@ pub(crate) struct Delivered {
 pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: DeliveryLoad) -> Result<Delivered> {
     let mut readers = users.iter().map(|user| stage.imap(*user)).collect::<Result<Vec<_>>>()?;
     let before = counts(&mut readers)?;
+    let cpu_before_s = cpu_seconds(&stage.server.roots());
     let nodes = stage.server.ports_of_nodes();
     let sender = |number: usize| Smtp::connect(nodes[number % nodes.len()].smtp);
     let senders = (0..parcel.connections).map(sender).collect::<Result<Vec<_>>>()?;
@@ -64,7 +69,7 @@ pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: Deliver
             "{messages} messages were accepted, but the mailboxes contain {found} messages instead of {due}"
         );
     }
-    Ok(Delivered { messages, octets, accepted_s, visible_s })
+    Ok(Delivered { messages, octets, accepted_s, visible_s, cpu_before_s })
 }
 
 /// Sends messages for the duration `time`. Returns the number of messages for each user, their total size in

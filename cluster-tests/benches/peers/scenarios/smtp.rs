@@ -13,43 +13,42 @@ use crate::results::OWN;
 const PARCEL: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 4_096, connections: 64 };
 
 /// CPU time is measured from the first octet until the server is idle. The CPU time of deferred work, such as
-/// packing bodies, is spread evenly over all messages of this group.
+/// packing bodies, is spread evenly over all messages of this group. The single mailbox gets enough messages
+/// to be indexed for searches. The others are indexed only in a long series of runs.
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let users: Vec<usize> = (SPREAD..SPREAD + stage.options.sizes.spread).collect();
+    let roots = stage.server.roots();
     stage.settle();
     let mut costs = Vec::new();
     let mut messages = 0;
-    stage.runs(|stage| {
-        let before = cpu_seconds(&stage.server.roots());
+    let mut deliver_to = |stage: &mut BenchContext<'_>, users: &[usize], cpu_key| -> Result<_> {
         let meter = stage.meter();
-        let delivered = deliver(stage, &users, PARCEL)?;
+        let delivered = deliver(stage, users, PARCEL)?;
         let load = meter.read();
+        stage.settle();
+        let cpu = cpu_seconds(&roots) - delivered.cpu_before_s;
+        costs.push((cpu_key, cpu / delivered.messages as f64, load));
+        messages += delivered.messages;
+        Ok((delivered, load))
+    };
+    stage.runs(|stage| {
+        let (delivered, load) = deliver_to(stage, &users, "smtp-cpu")?;
         stage.record("smtp", delivered.messages as f64 / delivered.visible_s, load);
         stage.record("smtp-accepted", delivered.messages as f64 / delivered.accepted_s, load);
-        stage.settle();
-        let cpu = cpu_seconds(&stage.server.roots()) - before;
-        costs.push((cpu / delivered.messages as f64, load));
-        messages += delivered.messages;
         Ok(())
     })?;
-    let roots = stage.server.roots();
-    let mut put_off = -cpu_seconds(&roots);
     if stage.server.name() == OWN {
-        let before = cpu_seconds(&roots);
         stage.runs(|stage| {
-            let meter = stage.meter();
-            let delivered = deliver(stage, &[POPULAR], PARCEL)?;
-            stage.record("smtp-one", delivered.messages as f64 / delivered.visible_s, meter.read());
-            messages += delivered.messages;
+            let (delivered, load) = deliver_to(stage, &[POPULAR], "smtp-one-cpu")?;
+            stage.record("smtp-one", delivered.messages as f64 / delivered.visible_s, load);
             Ok(())
         })?;
-        stage.settle();
-        put_off -= cpu_seconds(&roots) - before;
     }
+    let before = cpu_seconds(&roots);
     stage.settle_fully();
-    put_off += cpu_seconds(&roots);
-    for (cost, load) in costs {
-        stage.record("smtp-cpu", (cost + put_off / messages as f64) * 1_000.0, load);
+    let deferred = (cpu_seconds(&roots) - before) / messages as f64;
+    for (key, cost, load) in costs {
+        stage.record(key, (cost + deferred) * 1_000.0, load);
     }
     Ok(())
 }
