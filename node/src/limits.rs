@@ -111,8 +111,8 @@ pub const IMAP_ID_FIELDS: usize = 30;
 /// Maximum length of a quoted string in responses, in octets. Longer strings are sent as literals, because
 /// some clients limit quoted strings (RFC 2683 §3.4.1).
 pub const IMAP_QUOTED_OCTETS: usize = 1_000;
-/// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 60 octets.
-pub const IMAP_RECENT_MARKS: u64 = 100_000;
+/// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 30 octets.
+pub const IMAP_RECENT_MARKS: usize = 100_000;
 /// Output buffer of an IMAP command, in octets: one TLS record.
 pub const IMAP_OUTPUT_OCTETS: usize = 16 * 1024;
 /// Output buffer of a FETCH that reads bodies ahead, in octets. It is larger than usual, because one write to

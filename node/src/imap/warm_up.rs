@@ -23,5 +23,5 @@ pub async fn warm_up(context: &ImapContext) -> bool {
     let mut buffer = Vec::new();
     let out = Output::discarding(&mut buffer);
     let mut call = CommandContext { session: &mut session, context, out, tag: "a" };
-    Box::pin(dispatch::run(&mut call, command)).await.is_ok()
+    dispatch::run(&mut call, command).await.is_ok()
 }

@@ -1,5 +1,7 @@
 //! Dispatches each command to the module that implements it.
 
+use futures::future::BoxFuture;
+
 use super::context::CommandContext;
 use super::{
     acl, close, copy, create, delete, enable, expunge, fetch, id, list, lsub, metadata, multi_search,
@@ -12,7 +14,14 @@ use crate::imap::session::selected::Expunges;
 
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
-pub(crate) async fn run(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
+// The future is boxed for two reasons. Idle connections stay small, and all callers share one copy of the
+// machine code, so that `warm_up` loads the code that clients run.
+#[inline(never)]
+pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
+    Box::pin(run_with_updates(call, command))
+}
+
+async fn run_with_updates(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
     let expunges = updates_after(&command);
     let was_behind = call.is_behind();
     call.update_rights().await?;

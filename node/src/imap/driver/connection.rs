@@ -299,11 +299,8 @@ impl ImapConnection {
             Command::Idle => self.idle(tag).await,
             command => {
                 let (class, started) = (command.class(), Instant::now());
-                let outcome = Box::pin(
-                    async { dispatch::run(&mut self.call(tag), command).await }
-                        .instrument(span("imap", class)),
-                )
-                .await;
+                let outcome =
+                    dispatch::run(&mut self.call(tag), command).instrument(span("imap", class)).await;
                 metrics::command_ended("imap", class, started.elapsed());
                 self.finish_command(tag, outcome)
             }

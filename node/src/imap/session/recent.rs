@@ -1,7 +1,9 @@
 //! `\Recent` for IMAP4rev1 clients (RFC 3501 §2.3.2). The store records which messages were reported as
 //! recent. This node caches that information, so that the store is asked only when there are new messages.
 
-use moka::sync::Cache;
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
 use sterna_storage::Result;
 use sterna_storage::mailstore::MailStore;
 use sterna_storage::types::{AccountId, MailboxId};
@@ -10,14 +12,8 @@ use crate::limits;
 
 /// Caches one UID per mailbox, its mark. All messages below the mark were already reported to a session as
 /// recent.
-#[derive(Debug, Clone)]
-pub struct RecentMarks(Cache<(AccountId, MailboxId), u32>);
-
-impl Default for RecentMarks {
-    fn default() -> Self {
-        Self(Cache::new(limits::IMAP_RECENT_MARKS))
-    }
-}
+#[derive(Debug, Default)]
+pub struct RecentMarks(Mutex<HashMap<(AccountId, MailboxId), u32>>);
 
 impl RecentMarks {
     /// Returns the first UID that has not been reported as recent yet. The result is at most `uid_next`, the
@@ -29,7 +25,7 @@ impl RecentMarks {
         uid_next: u32,
         claims: bool,
     ) -> Result<u32> {
-        if self.0.get(&mailbox).is_some_and(|mark| mark >= uid_next) {
+        if self.0.lock().get(&mailbox).is_some_and(|mark| *mark >= uid_next) {
             return Ok(uid_next);
         }
         let first = match claims {
@@ -37,7 +33,30 @@ impl RecentMarks {
             false => store.first_recent(mailbox.0, mailbox.1).await?,
         };
         // A mark never moves back, so a stale mark in this cache only costs another read from the store.
-        self.0.insert(mailbox, if claims { first.max(uid_next) } else { first });
+        self.remember(mailbox, if claims { first.max(uid_next) } else { first });
         Ok(first.min(uid_next))
+    }
+
+    /// Stores a mark. A full cache is emptied first, which costs one more read for each mailbox.
+    fn remember(&self, mailbox: (AccountId, MailboxId), mark: u32) {
+        let mut marks = self.0.lock();
+        if marks.len() >= limits::IMAP_RECENT_MARKS {
+            marks.clear();
+        }
+        marks.insert(mailbox, mark);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_cache_is_emptied() {
+        let marks = RecentMarks::default();
+        for number in 0..limits::IMAP_RECENT_MARKS as u64 + 2 {
+            marks.remember((AccountId(1), MailboxId(number)), 1);
+        }
+        assert_eq!(marks.0.lock().len(), 2);
     }
 }
