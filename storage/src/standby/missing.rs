@@ -19,9 +19,9 @@ pub struct MissingBodies {
     pub messages: u64,
     /// Queued messages that have their bodies in the missing objects.
     pub queued: u64,
-    /// When the oldest of the messages in mailboxes was received.
+    /// Time of receipt of the oldest message that is counted in `messages`.
     pub oldest: Option<Timestamp>,
-    /// When the newest of the messages in mailboxes was received.
+    /// Time of receipt of the newest message that is counted in `messages`.
     pub newest: Option<Timestamp>,
 }
 
