@@ -116,7 +116,7 @@
 {{- $wrong = append $wrong "outbound.relay.host is missing: name the relay host that the login belongs to." -}}
 {{- end -}}
 {{- if ne (empty $relay.login) (empty $relay.existingSecret) -}}
-{{- $wrong = append $wrong "outbound.relay needs login and existingSecret (the Secret with the password) together: set both, or neither." -}}
+{{- $wrong = append $wrong "outbound.relay needs login and existingSecret (the Secret with its password) together: set both, or neither." -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}
