@@ -44,8 +44,8 @@ pub const SUMMARY_OCTETS: usize = 64 * 1024;
 /// Longest local header of a delivered message, in octets. The local header holds one recipient's
 /// Return-Path, Delivered-To and trace fields. It is stored in the same value as the summary.
 pub const PREFIX_OCTETS: usize = 16 * 1024;
-/// Maximum messages in one chunk of a snapshot. Changing one message copies its chunk (16 octets per
-/// message).
+/// Maximum messages in one chunk of a snapshot, unless the chunk is unchanged since the mailbox was loaded.
+/// Changing one message copies its chunk (16 octets per message).
 pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
 /// Size at which a change log value is closed, in octets. The value stays below [`VALUE_OCTETS`] even if its
 /// last change has the longest possible flags.

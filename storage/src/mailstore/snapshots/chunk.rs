@@ -15,6 +15,10 @@ const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 /// messages on average. The runs then add at most an eighth to the chunk's memory.
 const LONG_RUN_MESSAGES: usize = 16;
 
+/// Maximum messages in a chunk that was loaded as long runs. The time to open a mailbox grows with the number
+/// of its chunks, so these chunks are larger than others. They are split before they are changed.
+const LOADED_CHUNK_MESSAGES: usize = 8 * SNAPSHOT_CHUNK_MESSAGES;
+
 /// Messages in order of UID, as columns of equal length.
 #[derive(Debug, Default)]
 pub(in crate::mailstore) struct Columns {
@@ -94,6 +98,10 @@ fn is_deleted(flags: &Flags) -> bool {
     flags.contains(SystemFlag::Deleted)
 }
 
+fn are_long(runs: &[Run], messages: usize) -> bool {
+    runs.len() * LONG_RUN_MESSAGES <= messages
+}
+
 impl Chunk {
     pub(in crate::mailstore) fn len(&self) -> usize {
         self.messages as usize
@@ -110,6 +118,20 @@ impl Chunk {
     #[inline]
     pub(in crate::mailstore) fn columns(&self) -> &Columns {
         self.columns.get_or_init(|| Columns::from_runs(&self.runs))
+    }
+
+    /// Returns the position of the first message without `\Seen`.
+    pub(in crate::mailstore) fn first_unseen(&self, table: &FlagSetTable) -> Option<u32> {
+        let is_seen = |flags: FlagSetId| !is_unseen(table.set(flags));
+        (self.unseen > 0).then(|| match self.columns.get() {
+            Some(columns) => columns.flags.iter().take_while(|flags| is_seen(**flags)).count() as u32,
+            None => self.runs.iter().take_while(|run| is_seen(run.flags)).map(|run| run.length).sum(),
+        })
+    }
+
+    /// Splits a large chunk of runs into chunks of the usual size. `None` for any other chunk.
+    pub(in crate::mailstore) fn split(&self, table: &FlagSetTable) -> Option<Vec<Arc<Self>>> {
+        (self.len() > SNAPSHOT_CHUNK_MESSAGES && !self.runs.is_empty()).then(|| split_runs(&self.runs, table))
     }
 
     pub(in crate::mailstore) fn new(mut columns: Columns, table: &FlagSetTable) -> Self {
@@ -131,7 +153,7 @@ impl Chunk {
             runs.iter().filter(|run| wanted(table.set(run.flags))).map(|run| run.length).sum()
         };
         let messages = count(|_| true);
-        if runs.len() * LONG_RUN_MESSAGES > messages as usize {
+        if !are_long(runs, messages as usize) {
             return Self::new(Columns::from_runs(runs), table);
         }
         Self {
@@ -147,38 +169,65 @@ impl Chunk {
     }
 }
 
+/// Collects runs into groups with a fixed number of messages.
+#[derive(Default)]
+struct RunGroup {
+    runs: Vec<Run>,
+    messages: u32,
+}
+
+impl RunGroup {
+    /// Appends a run. Whenever the group reaches `size` messages, passes it to `full` and empties it.
+    fn push(&mut self, run: Run, size: usize, mut full: impl FnMut(&[Run])) {
+        let mut rest = Some(run);
+        while let Some(run) = rest {
+            let fitting;
+            (fitting, rest) = run.split(size as u32 - self.messages);
+            self.runs.push(fitting);
+            self.messages += fitting.length;
+            if self.messages as usize == size {
+                full(&self.runs);
+                self.runs.clear();
+                self.messages = 0;
+            }
+        }
+    }
+}
+
+/// Splits runs into chunks of the usual size.
+fn split_runs(runs: &[Run], table: &FlagSetTable) -> Vec<Arc<Chunk>> {
+    let (mut chunks, mut open) = (Vec::new(), RunGroup::default());
+    let mut seal = |runs: &[Run]| chunks.push(Arc::new(Chunk::from_runs(runs, table)));
+    for run in runs {
+        open.push(*run, SNAPSHOT_CHUNK_MESSAGES, &mut seal);
+    }
+    if open.messages > 0 {
+        seal(&open.runs);
+    }
+    chunks
+}
+
 /// Splits the runs of a whole mailbox into chunks.
 #[derive(Default)]
 pub(in crate::mailstore) struct RunWriter {
     chunks: Vec<Arc<Chunk>>,
-    open: Vec<Run>,
-    open_messages: u32,
+    open: RunGroup,
 }
 
 impl RunWriter {
     /// Appends messages. Their UIDs must be higher than all UIDs appended before.
     pub(in crate::mailstore) fn push(&mut self, run: Run, table: &FlagSetTable) {
-        let mut rest = Some(run);
-        while let Some(run) = rest {
-            let fitting;
-            (fitting, rest) = run.split(SNAPSHOT_CHUNK_MESSAGES as u32 - self.open_messages);
-            self.open.push(fitting);
-            self.open_messages += fitting.length;
-            if self.open_messages as usize == SNAPSHOT_CHUNK_MESSAGES {
-                self.seal(table);
+        self.open.push(run, LOADED_CHUNK_MESSAGES, |runs| {
+            if are_long(runs, LOADED_CHUNK_MESSAGES) {
+                self.chunks.push(Arc::new(Chunk::from_runs(runs, table)));
+            } else {
+                self.chunks.extend(split_runs(runs, table));
             }
-        }
-    }
-
-    fn seal(&mut self, table: &FlagSetTable) {
-        if std::mem::take(&mut self.open_messages) > 0 {
-            self.chunks.push(Arc::new(Chunk::from_runs(&self.open, table)));
-            self.open.clear();
-        }
+        });
     }
 
     pub(in crate::mailstore) fn finish(mut self, table: &FlagSetTable) -> Vec<Arc<Chunk>> {
-        self.seal(table);
+        self.chunks.extend(split_runs(&self.open.runs, table));
         self.chunks
     }
 }
@@ -261,7 +310,7 @@ mod tests {
     proptest! {
         #[test]
         fn chunks_of_runs_equal_chunks_of_columns(
-            shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900], 9_000u64..9_999, -3i64..4, 0u8..32), 0..12),
+            shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900, 1u32..9_000], 9_000u64..9_999, -3i64..4, 0u8..32), 0..12),
         ) {
             let (mut table, mut writer) = (FlagSetTable::default(), RunWriter::default());
             let (mut columns, mut uid) = (Columns::default(), 0);
@@ -277,7 +326,15 @@ mod tests {
                 let totals = |one: &Chunk| (one.len(), one.first_uid, one.last_uid, one.highest_modseq, one.unseen, one.deleted);
                 chunks.iter().map(|one| format!("{:?} {:?}", totals(one), one.columns())).collect()
             };
-            prop_assert_eq!(content(writer.finish(&table)), content(ChunkWriter::split(&table, &columns)));
+            let loaded = writer.finish(&table);
+            for chunk in &loaded {
+                let from_runs = chunk.first_unseen(&table);
+                let expected = chunk.columns().flags.iter().position(|flags| is_unseen(table.set(*flags)));
+                prop_assert_eq!(from_runs, expected.map(|at| at as u32));
+                prop_assert_eq!(chunk.first_unseen(&table), from_runs);
+            }
+            let split = loaded.into_iter().flat_map(|chunk| chunk.split(&table).unwrap_or_else(|| vec![chunk]));
+            prop_assert_eq!(content(split.collect()), content(ChunkWriter::split(&table, &columns)));
         }
     }
 }

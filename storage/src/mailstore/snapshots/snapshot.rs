@@ -8,7 +8,7 @@ use super::chunk::{Chunk, ChunkWriter};
 use super::flag_sets::{FlagSetId, FlagSetTable};
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::loss_epoch::reliable_since;
-use crate::types::{Flags, Keyword, ModSeq, SystemFlag, Uid, UidSet};
+use crate::types::{Flags, Keyword, ModSeq, Uid, UidSet};
 
 /// A change to a range of UIDs: the messages got new flags or were expunged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,13 +103,7 @@ impl Snapshot {
         let mut writer = ChunkWriter::new(&advance.table, self.chunks.len() + 1);
         let mut edits = &advance.edits[..];
         for chunk in &self.chunks {
-            let past = edits.iter().take_while(|edit| edit.last < chunk.first_uid()).count();
-            edits = &edits[past..];
-            if edits.first().is_none_or(|edit| edit.first > chunk.last_uid()) {
-                writer.push_chunk(chunk);
-            } else {
-                edit_chunk(chunk, edits, &mut writer);
-            }
+            advance_chunk(chunk, &mut edits, &advance.table, &mut writer);
         }
         let last = self.chunks.last().map_or(0, |chunk| chunk.last_uid());
         for edit in edits.iter().filter(|edit| edit.last > last) {
@@ -151,9 +145,8 @@ impl Snapshot {
 
     /// The sequence number of the first message without `\Seen`.
     pub fn first_unseen(&self) -> Option<u32> {
-        let chunk = self.chunks.iter().position(|chunk| chunk.unseen > 0)?;
-        let mut messages = self.messages_from(chunk, 0);
-        messages.find(|message| !message.flags.contains(SystemFlag::Seen)).map(|message| message.sequence)
+        let mut chunks = self.chunks.iter().zip(&self.starts);
+        chunks.find_map(|(chunk, before)| Some(before + chunk.first_unseen(&self.table)? + 1))
     }
 
     /// Every keyword that the mailbox ever used (FLAGS response, RFC 9051 §7.3.5).
@@ -286,6 +279,24 @@ impl Snapshot {
             .filter(changed)
             .flat_map(move |index| (0..self.chunks[index].len()).map(move |at| self.message(index, at)))
             .filter(move |message| message.modseq > since)
+    }
+}
+
+// Writes the chunk, and copies only the parts of it that are edited. Removes the edits that precede it.
+fn advance_chunk(
+    chunk: &Arc<Chunk>,
+    edits: &mut &[RangeEdit],
+    table: &FlagSetTable,
+    writer: &mut ChunkWriter<'_>,
+) {
+    let past = edits.iter().take_while(|edit| edit.last < chunk.first_uid()).count();
+    *edits = &edits[past..];
+    if edits.first().is_none_or(|edit| edit.first > chunk.last_uid()) {
+        writer.push_chunk(chunk);
+    } else if let Some(parts) = chunk.split(table) {
+        parts.iter().for_each(|part| advance_chunk(part, edits, table, writer));
+    } else {
+        edit_chunk(chunk, edits, writer);
     }
 }
 

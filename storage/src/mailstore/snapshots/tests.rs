@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 
+use super::chunk::RunWriter;
+use super::run::Run;
 use super::snapshot::{RangeEdit, Snapshot, SnapshotUpdate};
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::types::{ModSeq, SystemFlags, Uid, UidSet};
@@ -178,4 +180,40 @@ fn added_message_copies_only_one_chunk() {
     let shared =
         before.chunks.iter().filter(|chunk| after.chunks.iter().any(|other| Arc::ptr_eq(chunk, other)));
     assert_eq!(shared.count(), before.chunks.len() - 1);
+}
+
+/// Returns a snapshot as it is loaded from a checkpoint. The first `seen` of its messages have `\Seen`.
+fn loaded(model: &mut Model, messages: u32, seen: u32) -> Arc<Snapshot> {
+    let (mut snapshot, mut writer) = (Snapshot::empty(1), RunWriter::default());
+    for (uid, length, bits) in [(1, seen, 1), (seen + 1, messages - seen, 0)] {
+        let stored = StoredFlags { system: SystemFlags::from_bits(bits), ..Default::default() };
+        let flags = Arc::make_mut(&mut snapshot.table).intern(&stored, &snapshot.keywords);
+        writer.push(Run { uid, modseq: 1, length, step: 0, flags }, &snapshot.table);
+        model.extend((uid..uid + length).map(|uid| (uid, (1, bits))));
+    }
+    (snapshot.uid_next, snapshot.highest_modseq) = (messages + 1, ModSeq(1));
+    let chunks = writer.finish(&snapshot.table);
+    Arc::new(snapshot.with_chunks(chunks))
+}
+
+#[test]
+fn loaded_snapshot_splits_only_edited_chunks() {
+    let mut model = Model::new();
+    let before = loaded(&mut model, 3 * 4096, 5_000);
+    assert_eq!((before.chunks.len(), before.first_unseen()), (3, Some(5_001)));
+
+    let stored = apply(&before, &mut model, &Step::Store { first: 4_600, count: 20, flags: 2 });
+    check_against(&stored, &model);
+    assert_eq!(stored.chunks.len(), 2 + 8);
+    assert_eq!(before.diff(&stored).flags, (4_600..4_620).collect::<Vec<_>>());
+
+    let with_expunged = model.clone();
+    let expunged = apply(&stored, &mut model, &Step::Expunge { first: 4_000, count: 4_500 });
+    check_against(&expunged, &model);
+    check_against(&before.without_expunges(&stored), &with_expunged);
+    check_against(&stored.without_expunges(&expunged), &with_expunged);
+
+    let appended = apply(&before, &mut Model::new(), &Step::Append { count: 1, flags: 0 });
+    assert!(before.chunks.iter().zip(&appended.chunks).all(|(old, new)| Arc::ptr_eq(old, new)));
+    assert_eq!(before.diff(&appended).added, 1);
 }

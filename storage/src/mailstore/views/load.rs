@@ -67,10 +67,11 @@ pub(in crate::mailstore) async fn from_checkpoint(
     }
     let keywords = Arc::new(keywords);
     let base = reading.finish(counters, Arc::clone(&keywords), modseq);
-    let snapshot = replay(&base, &changes, keywords, counters.uid_next, until);
+    let snapshot =
+        if modseq == until { base } else { replay(&base, &changes, keywords, counters.uid_next, until) };
     let counted = (snapshot.len(), snapshot.unseen(), snapshot.deleted());
     let is_whole = counted == (counters.messages, counters.unseen, counters.deleted)
-        && snapshot.last().is_none_or(|last| last.uid.get() < counters.uid_next);
+        && snapshot.chunks.last().is_none_or(|chunk| chunk.last_uid() < counters.uid_next);
     if is_whole {
         Ok(Some(snapshot))
     } else {
