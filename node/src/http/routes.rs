@@ -15,6 +15,7 @@ use super::api::{
     relay_recipients, report, role, scripts, search, second_factor, session, settings, share, tokens, trace,
 };
 use super::auth;
+use super::boxed_handler::BoxedHandler;
 use super::openapi::describe::{Described, Description};
 use super::state::{ApiState, Entrance, RegionState};
 
@@ -46,7 +47,7 @@ macro_rules! row {
             T: 'static,
             S: Clone + Send + Sync + 'static,
         {
-            let handler = on(MethodFilter::$method, handler);
+            let handler = on(MethodFilter::$method, BoxedHandler::new(handler));
             let description = <H as Described<A>>::describe;
             Route { method: Method::$method, path, access, summary, description, handler }
         }

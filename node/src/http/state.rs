@@ -1,5 +1,7 @@
 //! State that all handlers of the HTTP port share.
 
+use std::borrow::Borrow;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use axum::extract::{FromRef, State};
@@ -27,8 +29,13 @@ use crate::mail_hosts::{MailHostSource, MailHosts};
 use crate::server::readiness::Readiness;
 use crate::server::region_merge::RegionMerge;
 
-/// State shared by all handlers.
-pub struct ApiState {
+/// State shared by all handlers. Dereferences to [`ApiServices`].
+// The trait object shortens the build. Without it, the compiler proves `Send` and `Sync` for every type inside
+// the services several times for each route.
+pub struct ApiState(Box<dyn Borrow<ApiServices> + Send + Sync>);
+
+/// The stores, services and settings that handlers use.
+pub struct ApiServices {
     /// Domains, accounts, aliases.
     pub directory: Directory,
     /// Hashes new passwords.
@@ -91,7 +98,20 @@ pub struct ApiState {
     pub token: Secret<String>,
 }
 
+impl Deref for ApiState {
+    type Target = ApiServices;
+
+    fn deref(&self) -> &ApiServices {
+        (*self.0).borrow()
+    }
+}
+
 impl ApiState {
+    /// Returns the state for these services.
+    pub fn new(services: ApiServices) -> Arc<Self> {
+        Arc::new(Self(Box::new(services)))
+    }
+
     /// Returns the names of the installation's mail servers. Fails with `Invalid` if no node of the primary
     /// region has announced a name.
     pub(in crate::http) async fn mail_hosts(&self) -> Result<MailHosts> {

@@ -16,7 +16,7 @@ use crate::client_setup::ClientSetup;
 use crate::config::{Config, MetadataEngine};
 use crate::doctor::{CheckSettings, Doctor, run_daily};
 use crate::host_records::HostRecords;
-use crate::http::{ApiState, RegionState, auth};
+use crate::http::{ApiServices, ApiState, RegionState, auth};
 use crate::jmap::JmapContext;
 
 /// Builds the state of the admin API. On a node in a backup region, `backup` is the MX that accepts mail for
@@ -34,7 +34,7 @@ pub(super) fn api_state(
         .clone()
         .filter(|_| is_primary)
         .map(|cluster| RegionMerge::new(config, runtime.stores.clone(), cluster, runtime.trace.clone()));
-    Ok(Arc::new(ApiState {
+    Ok(ApiState::new(ApiServices {
         directory: runtime.stores.directory.clone(),
         jmap: Some(jmap),
         mail: runtime.stores.mail.clone(),

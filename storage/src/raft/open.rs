@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use futures::future::BoxFuture;
 use openraft::Raft;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -34,9 +35,10 @@ impl Group {
     /// another process has opened the folder; `Invalid` if it belongs to another group or node; `Corrupt` if
     /// durable data is lost. In the last case the node must not vote again, and has to rejoin with an empty
     /// folder under a new id.
-    pub async fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> Result<Arc<Self>> {
+    // The future is boxed so that openraft is compiled here. Otherwise each calling crate would compile it.
+    pub fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> BoxFuture<'static, Result<Arc<Self>>> {
         let log = wal::Config::new(config.path.join("log"));
-        Self::open_with(config, transport, log).await
+        Box::pin(Self::open_with(config, transport, log))
     }
 
     /// As [`Group::open`], with the given log settings, for tests with disk faults.

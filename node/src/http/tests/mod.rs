@@ -37,7 +37,7 @@ use sterna_storage::queue::{Queue, QueueConfig};
 use sterna_storage::trace::TraceStore;
 use sterna_storage::types::{AccountId, Flags, Secret, Timestamp};
 
-use super::{ApiState, RegionState, handler};
+use super::{ApiServices, ApiState, RegionState, handler};
 use crate::client_setup::ClientSetup;
 use crate::cluster::ClusterNode;
 use crate::config::Config;
@@ -92,7 +92,7 @@ impl Server {
         let drain = Drain::new();
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
-        let admin = Arc::new(ApiState {
+        let admin = ApiState::new(ApiServices {
             authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
             jmap: None,
             mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
@@ -386,7 +386,7 @@ async fn account_view_shows_used_storage() {
         (shown["used_octets"].as_u64(), shown["messages"].as_u64())
     };
     assert_eq!(held().await, (Some(0), Some(0)));
-    let ApiState { directory, mail, bodies, .. } = &*server.admin;
+    let ApiServices { directory, mail, bodies, .. } = &**server.admin;
     let account = directory.account(AccountId(id)).await.expect("reads").expect("exists");
     let prefix = Bytes::from_static(b"Delivered-To: ann@example.org\r\n");
     let body = bodies.write(account.domain, b"Subject: x\r\n\r\n".as_slice()).await.expect("stages");

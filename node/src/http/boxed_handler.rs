@@ -1,0 +1,29 @@
+//! One type for all handlers of the admin API. axum compiles its service adapters once for each type of
+//! handler, which would otherwise mean once for each route.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::handler::Handler;
+use axum::response::Response;
+use futures::future::BoxFuture;
+
+type ResponseFuture = BoxFuture<'static, Response>;
+
+/// A handler behind a trait object. `S` is the state of the router.
+#[derive(Clone)]
+pub(super) struct BoxedHandler<S>(Arc<dyn Fn(Request, S) -> ResponseFuture + Send + Sync>);
+
+impl<S> BoxedHandler<S> {
+    pub(super) fn new<T>(handler: impl Handler<T, S>) -> Self {
+        Self(Arc::new(move |request, state| Box::pin(handler.clone().call(request, state))))
+    }
+}
+
+impl<S: Clone + Send + Sync + 'static> Handler<(), S> for BoxedHandler<S> {
+    type Future = ResponseFuture;
+
+    fn call(self, request: Request, state: S) -> ResponseFuture {
+        self.0(request, state)
+    }
+}
