@@ -2,12 +2,14 @@
 //! flag replaces the common flag, and changes to the user's flag raise the MODSEQ of the message.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::chunk::{Chunk, Columns};
 use super::flag_sets::{FlagSetId, FlagSetTable};
 use super::snapshot::Snapshot;
 use super::update::has_spare_flag_sets;
+use crate::limits::SNAPSHOT_CHUNK_MESSAGES;
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::own_seen::{BLOCK_UIDS, SeenBlock};
 use crate::types::{SystemFlag, SystemFlags};
@@ -26,9 +28,12 @@ pub(in crate::mailstore) fn with_seen(flags: &StoredFlags, seen: bool) -> Stored
 pub(in crate::mailstore) struct SeenOverlay {
     blocks: BTreeMap<u32, SeenBlock>,
     table: Arc<FlagSetTable>,
-    /// Each chunk of the last common snapshot, paired with the user's chunk that was derived from it.
-    chunks: Vec<(Arc<Chunk>, Arc<Chunk>)>,
+    /// Each chunk of the last common snapshot, paired with the user's chunks that were derived from it.
+    chunks: Vec<(Arc<Chunk>, DerivedChunks)>,
 }
+
+/// One entry for every [`SNAPSHOT_CHUNK_MESSAGES`] messages of a common chunk; `None` if it is out of date.
+type DerivedChunks = Vec<Option<Arc<Chunk>>>;
 
 impl SeenOverlay {
     /// Replaces the blocks `first` to `last`.
@@ -41,7 +46,9 @@ impl SeenOverlay {
         self.blocks.extend(blocks);
         let is_affected =
             |chunk: &Chunk| chunk.last_uid() / BLOCK_UIDS >= first && chunk.first_uid() / BLOCK_UIDS <= last;
-        self.chunks.retain(|(common, _)| !is_affected(common));
+        for derived in self.chunks.iter_mut().flat_map(|(_, derived)| derived) {
+            derived.take_if(|chunk| is_affected(chunk));
+        }
     }
 
     /// Returns the user's snapshot. Chunks that did not change since the last call are reused.
@@ -51,33 +58,42 @@ impl SeenOverlay {
             self.chunks.clear();
         }
         let mut known = std::mem::take(&mut self.chunks).into_iter().peekable();
-        let mut chunks = Vec::with_capacity(common.chunks.len());
+        let mut derived = Vec::with_capacity(common.chunks.len());
         for chunk in &common.chunks {
             while known.next_if(|(known, _)| known.last_uid() < chunk.first_uid()).is_some() {}
             let same = known.next_if(|(known, _)| Arc::ptr_eq(known, chunk));
-            chunks.push(same.unwrap_or_else(|| (Arc::clone(chunk), Arc::new(self.derive(chunk, common)))));
+            let mut parts = same.map_or_else(
+                || vec![None; chunk.len().div_ceil(SNAPSHOT_CHUNK_MESSAGES)],
+                |(_, parts)| parts,
+            );
+            for (part, begin) in parts.iter_mut().zip((0..).step_by(SNAPSHOT_CHUNK_MESSAGES)) {
+                let positions = begin..chunk.len().min(begin + SNAPSHOT_CHUNK_MESSAGES);
+                derived.push(Arc::clone(
+                    part.get_or_insert_with(|| Arc::new(self.derive(chunk, positions, common))),
+                ));
+            }
+            self.chunks.push((Arc::clone(chunk), parts));
         }
-        let derived = chunks.iter().map(|(_, derived)| Arc::clone(derived)).collect();
-        self.chunks = chunks;
         let mut own = common.clone();
         own.table = Arc::clone(&self.table);
         own.with_chunks(derived)
     }
 
-    fn derive(&mut self, chunk: &Chunk, common: &Snapshot) -> Chunk {
-        let mut columns = Columns::with_capacity(chunk.len());
+    fn derive(&mut self, chunk: &Chunk, positions: Range<usize>, common: &Snapshot) -> Chunk {
+        let mut columns = Columns::with_capacity(positions.len());
         // Neighbouring messages mostly have equal flags, so look the flags up only once per run.
         let mut last: Option<((FlagSetId, bool), FlagSetId)> = None;
-        for (at, uid) in chunk.columns().uids.iter().enumerate() {
+        for at in positions {
+            let uid = chunk.columns().uids[at];
             let (seen, modseq) =
-                self.blocks.get(&(uid / BLOCK_UIDS)).map_or((false, 0), |block| block.of(*uid));
+                self.blocks.get(&(uid / BLOCK_UIDS)).map_or((false, 0), |block| block.of(uid));
             let wanted = (chunk.columns().flags[at], seen);
             let flags = match last {
                 Some((known, flags)) if known == wanted => flags,
                 _ => self.flag_set(&with_seen(common.table.stored(wanted.0), seen), common),
             };
             last = Some((wanted, flags));
-            columns.push(*uid, chunk.columns().modseqs[at].max(modseq), flags);
+            columns.push(uid, chunk.columns().modseqs[at].max(modseq), flags);
         }
         Chunk::new(columns, &self.table)
     }

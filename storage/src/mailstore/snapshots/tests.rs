@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::chunk::RunWriter;
+use super::own_seen::SeenOverlay;
 use super::run::Run;
 use super::snapshot::{RangeEdit, Snapshot, SnapshotUpdate};
 use crate::mailstore::records::keywords::StoredFlags;
@@ -216,4 +217,21 @@ fn loaded_snapshot_splits_only_edited_chunks() {
     let appended = apply(&before, &mut Model::new(), &Step::Append { count: 1, flags: 0 });
     assert!(before.chunks.iter().zip(&appended.chunks).all(|(old, new)| Arc::ptr_eq(old, new)));
     assert_eq!(before.diff(&appended).added, 1);
+}
+
+#[test]
+fn own_seen_derives_only_affected_chunks_again() {
+    let mut model = Model::new();
+    let common = loaded(&mut model, 2 * 4096, 5_000);
+    let mut overlay = SeenOverlay::default();
+    let before = overlay.apply(&common);
+    model.values_mut().for_each(|(_, flags)| *flags = 0);
+    check_against(&before, &model);
+
+    // Block 1 has the UIDs 1,024 to 2,047, which touch three chunks of 512 messages.
+    overlay.replace_blocks((1, 1), Vec::new());
+    let after = overlay.apply(&common);
+    check_against(&after, &model);
+    let pairs = before.chunks.iter().zip(&after.chunks);
+    assert_eq!(pairs.filter(|(old, new)| !Arc::ptr_eq(old, new)).count(), 3);
 }
