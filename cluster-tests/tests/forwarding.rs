@@ -12,7 +12,7 @@ use crate::support::mail;
 const FORGED: &str = "x@bank.test";
 /// A sender that passes DMARC by SPF alone. Its DMARC policy is to reject mail that fails.
 const STRICT: &str = "x@strict.test";
-/// A sender whose domain has no SPF or DMARC records.
+/// A sender at a domain without SPF or DMARC records.
 const PLAIN: &str = "x@plain.test";
 
 /// A Sterna server, and the remote server of `far.test`. The Sterna server has these addresses:

@@ -44,7 +44,8 @@ fn memory(server: &TestServer) -> usize {
     kib << 10
 }
 
-/// Connects numbered clients, checks that each costs at most `most` octets, and disconnects them.
+/// Connects `CLIENTS` clients, checks that each costs at most `most` octets, and disconnects them. `connect`
+/// gets the index of the client.
 #[track_caller]
 fn each_costs_at_most(server: &TestServer, most: usize, connect: impl Fn(usize) -> LineClient) {
     // Connect a few clients before measuring, so that one-time allocations are not counted.
@@ -99,7 +100,8 @@ fn idle_smtp_and_pop3_clients_use_little_memory() {
     });
 }
 
-/// Without a background thread, the allocator would keep freed memory until its next allocation.
+/// Runs with the allocator's default settings, and relies on its background thread to return freed memory to
+/// the operating system. Without that thread, the allocator would keep the memory until the next allocation.
 #[test]
 fn closed_connections_return_their_memory() {
     let server = server_with(Vec::new());

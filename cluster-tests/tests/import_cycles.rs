@@ -116,8 +116,8 @@ fn used_paths(code: &str) -> Vec<UsedPath<'_>> {
     found
 }
 
-/// Returns the absolute path. A path into another package, such as `std`, is treated as if it were below
-/// `module`.
+/// Returns the absolute path. A path into a crate outside the workspace, such as `std`, is treated as if it
+/// were below `module`.
 fn absolute(names: &[&str], module: &[String]) -> ItemPath {
     let mut absolute = module.to_vec();
     for name in names {

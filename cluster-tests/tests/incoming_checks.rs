@@ -1,4 +1,4 @@
-//! Checks of mail from other servers, with a real name server: SPF and DMARC decide between INBOX and Junk.
+//! Tests the checks of incoming mail, using a real name server. SPF and DMARC decide between INBOX and Junk.
 
 use std::net::Ipv4Addr;
 
@@ -69,7 +69,8 @@ fn strict_policy_refuses_forged_mail() {
     let names = NameServer::start();
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
-    // The client is also on a block list. The list also contains the test address that RFC 5782 requires.
+    // The client is also on a block list. The client's address, 127.0.0.2, doubles as the test entry that
+    // RFC 5782 requires in the list.
     names.add_address("2.0.0.127.list.test", Ipv4Addr::new(127, 0, 0, 2));
     let list = "[[policy.dnsbl]]\nzone = \"list.test\"\nlisted = [\"127.0.0.2\"]\nscore = 4\n";
     let settings = "dmarc_fail = \"refuse\"\ngreylisting = \"suspicious\"\nunknown_recipients = 3\n";

@@ -1,4 +1,4 @@
-//! Passwords that an LDAP directory checks, with OpenLDAP's server.
+//! Tests logins with passwords that an LDAP directory checks. The LDAP server is OpenLDAP.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
-/// The hash of `outer word`, as Dovecot stores it.
+/// The hash of the password `outer word`, as Dovecot stores it.
 pub(crate) const OUTER_HASH: &str = "{SHA512-CRYPT}$6$sterna$trv18bbzAccAEBg0/7Q9J5p2TSjUXJ0Hg069I1qe8ra/Zt207OQta3NEZAnoKykpnQQp/IAmwZ9TxrAcCHWlL1";
 
 /// Logs in by IMAP, and returns the tagged response.

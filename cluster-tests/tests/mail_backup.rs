@@ -122,7 +122,7 @@ fn backups_under_load_restore_each_moment() {
         assert_eq!(again["restored"], 0);
     }
 
-    // Killing a backup does not harm earlier backups, and the next backup is complete.
+    // Killing the server during a backup does not harm earlier backups, and the next backup is complete.
     let mut running = server.command(&["backup", "run"]).spawn().expect("runs");
     server.kill();
     running.wait().expect("a child");

@@ -153,7 +153,7 @@ fn milter_refuses_and_changes_mail() {
     wire.ask("DATA", "354");
     wire.send(format!("From: {}\r\nSubject: x\r\n\r\ntext\r\n.\r\n", address("bob")).as_bytes());
     assert!(wire.line().expect("a reply").starts_with("250"));
-    // The discarded message has not arrived.
+    // The submitted message gets UID 3, which shows that the discarded message was not delivered.
     let submitted = read("ann", "INBOX", 3);
     assert!(submitted.contains(&format!("login={}", address("bob"))), "{submitted}");
 

@@ -49,7 +49,7 @@ impl Tree {
         self.folders.values().map(Vec::len).sum()
     }
 
-    /// Checks that the account has exactly this mail. Empty folders are ignored.
+    /// Checks that the account has exactly this mail. The account may have additional empty folders.
     #[track_caller]
     fn assert_moved_to(&self, server: &TestServer, account: &str) {
         self.assert_is(&Self::of_sterna(server, account), account);
@@ -170,7 +170,8 @@ fn killed_maildir_import_continues_without_duplicates() {
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
     // The import opens each folder twice: first to count the messages, then to copy them. Replace the
-    // keywords file with a named pipe, which stalls the import when it opens the folder the second time.
+    // keywords file with a named pipe. The test writes to the pipe only once, so the import stalls when it
+    // opens INBOX the second time.
     let keywords = dovecot.maildir("old").join("dovecot-keywords");
     let text = std::fs::read(&keywords).expect("INBOX has keywords");
     std::fs::remove_file(&keywords).expect("removed");
@@ -263,7 +264,8 @@ fn hmailserver_backup_moves_in_after_killed_import() {
         assert!(planned.stderr.contains(warning), "{}", planned.stderr);
     }
 
-    // The import stalls at the last message of the last folder, whose file is a pipe.
+    // Replace the file of the last message in the last folder with a named pipe, so that the import stalls at
+    // that message.
     let xml = std::fs::read(folder.path().join("hMailServerBackup.xml")).expect("written");
     let xml = String::from_utf8_lossy(&xml).replace('\0', "");
     let name = xml.rsplit("Filename=\"").next().and_then(|rest| rest.split('"').next()).expect("a message");

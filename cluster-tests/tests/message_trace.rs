@@ -10,8 +10,8 @@ use sterna_cluster_tests::smtp_sink::Sink;
 use crate::outbound;
 use crate::support::mail;
 
-/// Runs `sterna trace` until the last step of the newest message found is `last`. Returns the steps of that
-/// message.
+/// Repeats `sterna trace` until the trace of the newest matching message ends with the step `last`. Returns
+/// the steps of that message.
 fn steps(server: &TestServer, arguments: &[&str], last: &str) -> Vec<Value> {
     wait_for(&format!("the step {last}"), || {
         let found = server.cli(&[&["trace", "--json"], arguments].concat()).stdout;

@@ -166,7 +166,7 @@ fn metrics_count_mail_logins_and_commands() {
     }
 }
 
-/// Returns the words in `text` that begin like metric names, with histogram suffixes removed.
+/// Returns the words in `text` that begin like metric names.
 fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|character: char| !character.is_ascii_alphanumeric() && character != '_');
     let names = words.filter(|word| word.starts_with("sterna_") || word.starts_with("process_"));

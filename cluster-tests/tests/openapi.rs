@@ -26,8 +26,8 @@ fn answers_match_openapi_document() {
 }
 
 /// Schemathesis derives valid and invalid requests from the OpenAPI document that the server returns, and
-/// compares the answers with that document. Some requests name other servers, so the test runs on a host that
-/// cannot reach other hosts.
+/// compares the answers with that document. Some requests name other servers. To keep Sterna from contacting
+/// those servers, the test runs on an isolated virtual host.
 #[test]
 fn schemathesis_finds_nothing() {
     if !python_finds("schemathesis") {

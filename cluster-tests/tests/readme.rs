@@ -25,7 +25,7 @@ fn commands() -> Vec<&'static str> {
     section.lines().filter(|line| line.starts_with("sterna ")).collect()
 }
 
-/// Returns a command that a shell runs in the folder of the configuration.
+/// Returns a shell command that runs `line` with the configuration file `sterna.toml` in `folder`.
 fn shell(line: &str, folder: &Path) -> Command {
     let mut shell = Command::new("sh");
     let line = line.replacen("sterna", "exec \"$0\"", 1);

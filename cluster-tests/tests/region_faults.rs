@@ -49,7 +49,7 @@ fn full_backup_node_hands_over_held_mail() {
     assert!(accepted > 100, "too few messages for more than one hand-over batch: {accepted}");
     let is_mx_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, mx)).is_ok();
     wait_for("port 25 to close", || (!is_mx_open()).then_some(()));
-    // The disk stays full, so the backup node must hand its mail over to the primary without free space.
+    // The backup node must hand its mail over to the primary while its own disk is still full.
     primary.run();
     let count = accepted + 1;
     wait_for("all mail", || (mail::count(&primary, "ann") >= count).then_some(()));

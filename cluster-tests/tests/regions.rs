@@ -1,4 +1,5 @@
-//! A backup region: it holds mail while the primary region is unavailable, and hands it over exactly once.
+//! A backup region holds mail while the primary region is unavailable, and later hands each message over
+//! exactly once.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};

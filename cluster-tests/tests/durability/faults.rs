@@ -15,7 +15,7 @@ use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::{Fault as OfBucket, S3Server};
 use sterna_cluster_tests::server::TestServer;
 
-/// A kind of fault. `Leader` is the node that leads the group `mail`.
+/// A kind of fault. In the variant names, `Leader` means the leader of the Raft group `mail`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
     LeaderKilled,

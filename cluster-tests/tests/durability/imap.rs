@@ -124,7 +124,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(answers.into_iter().map(|response| response.text).collect())
     }
 
-    /// Searches for all messages. Returns the other responses, and the number of messages found.
+    /// Searches for all messages. Returns all responses except the search result, and the number of messages
+    /// found.
     pub(super) fn search_all(&mut self) -> io::Result<(Vec<String>, usize)> {
         let answers = self.command("UID SEARCH ALL")?;
         let (found, others): (Vec<String>, Vec<String>) = answers
@@ -187,8 +188,8 @@ impl<'l, 'w> Imap<'l, 'w> {
         Ok(counters)
     }
 
-    /// Returns flags and names of these messages, and checks against the ledger that each UID still refers to
-    /// the same message.
+    /// Returns the UID, flags and name of each message in the UID set `set`. Checks against the ledger that
+    /// each UID still refers to the same message.
     pub(super) fn look(&mut self, place: Mailbox, set: &str) -> io::Result<Vec<(u32, Flags, Name)>> {
         self.select(place)?;
         let command = format!("UID FETCH {set} (UID FLAGS BODY.PEEK[HEADER.FIELDS (SUBJECT)])");

@@ -68,7 +68,8 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
 }
 
 /// Nodes 1 and 3 accept mail while node 2 is stopped. Then node 3's data folder is replaced by its old copy.
-/// Node 3 starts together with node 2 while node 1 is down.
+/// Node 3 starts together with node 2 while node 1 is down. These numbers count from 1, so node 1 is
+/// `trio.nodes[0]`.
 fn put_back_beside_stale_voter(trio: &mut TestCluster, world: &SharedState, copy: &DataCopy) {
     world.after_steps(STEPS);
     world.fault_started("an old copy");

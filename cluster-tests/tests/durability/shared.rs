@@ -111,7 +111,7 @@ impl SharedState {
         self.ending.load(Ordering::SeqCst)
     }
 
-    /// Ends the test's faults, so that clients finish and stop.
+    /// Signals that no more faults will follow. The clients then finish their current work and stop.
     pub(super) fn stop_faults(&self) {
         self.ending.store(true, Ordering::SeqCst);
     }

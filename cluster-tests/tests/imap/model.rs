@@ -2,9 +2,9 @@
 //! the account.
 //!
 //! In each round up to three clients send a change at the same time. A fresh client then reads the account.
-//! Its state must equal the result of applying these changes to the model in some order. Clients disconnect
-//! for a random number of rounds and reconnect to any node. They must then see the same state as the fresh
-//! client.
+//! The state that this client reads must equal the result of applying these changes to the model in some
+//! order. Clients disconnect for a random number of rounds and reconnect to any node. They must then see the
+//! same state as the fresh client.
 
 use std::time::{Duration, Instant};
 

@@ -106,8 +106,8 @@ impl SynchronizingClient {
     fn finish(&mut self) -> Vec<String> {
         let first_new = self.messages.keys().last().map_or(1, |last| last + 1);
         let lines = self.read_responses(false);
-        // More messages may be announced during a fetch. A few iterations suffice, because each round of the
-        // test adds messages only a few times.
+        // More messages may be announced during a fetch. A few iterations suffice, because at most three
+        // commands add messages in each round of the test.
         for _ in 0..5 {
             if self.messages.len() < self.exists {
                 self.send(&format!("UID FETCH {first_new}:4294967295 (FLAGS RFC822.SIZE)"));

@@ -95,7 +95,7 @@ fn play(nodes: &[TestServer], index: usize, text: &str) -> Result<(), String> {
     }
     let (suffix, transcript) = prepare(&nodes[index % nodes.len()], index, text);
     // If the file has one connection and stores no message after its start, one node serves the whole file.
-    // Using more nodes would cost one more password hash for each node.
+    // Each additional node would have to hash the password again at login.
     let mut later = transcript.steps.iter().skip_while(|(_, step)| matches!(step, Step::Store { .. }));
     let is_alone = later.all(|(_, step)| {
         matches!(step, Step::Send { connection: 1, .. } | Step::Expect { connection: 1, .. })
