@@ -61,7 +61,8 @@ fn main() -> Result<ExitCode> {
 
 type Start = Box<dyn Fn(&std::path::Path, usize) -> Result<Box<dyn Server>>>;
 
-/// Returns functions that start the servers of the selected groups. Sterna is always included, and runs last.
+/// Returns a start function for each server that the selected groups of figures (`--rows`) need. Sterna is
+/// always included, and runs last.
 fn servers(options: &Options) -> Vec<Start> {
     let wanted = |name: &str| {
         GROUPS.iter().any(|group| options.rows.contains(&group.name) && group.servers.contains(&name))

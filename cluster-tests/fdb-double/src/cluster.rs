@@ -1,5 +1,6 @@
-//! A database and its connections. The commits of a batch share one version, as they do in FoundationDB's
-//! commit proxies. Watches are checked after each batch.
+//! A database ([`Cluster`]) and the connections to it (each a [`Database`]). Commits are applied in batches.
+//! The commits of a batch share one version, as they do in FoundationDB's commit proxies. Watches are checked
+//! after each batch.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

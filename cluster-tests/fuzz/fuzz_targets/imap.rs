@@ -1,4 +1,4 @@
-//! Fuzzes IMAP and checks three properties. The input gives the same commands or the same errors however it
+//! Fuzzes IMAP and checks three properties. The parsed commands and the errors do not depend on how the input
 //! is split. No command exceeds its length limit. A client can parse what the server writes back (ENVELOPE,
 //! BODYSTRUCTURE, names, dates).
 //!
@@ -38,7 +38,7 @@ fn dialogue(wire: &[u8], bound: usize, seed: u8) {
     assert_eq!(run(Cut::Pieces(seed)), whole);
 }
 
-/// Reads a connection's input without the store.
+/// Parses a connection's input into commands, without executing them on a mail store.
 struct Reader {
     bound: usize,
     framer: Framer,

@@ -1,6 +1,6 @@
-//! Fuzzes the log on a disk that loses power, is full, fails to sync, or is damaged. Everything that was
-//! acknowledged must be recovered, and nothing else. Opening a damaged log must either recover a prefix of it
-//! or return `Corrupt`. An entry must never be torn.
+//! Fuzzes the log on a disk that loses power, is full, fails to sync, or is damaged. Every acknowledged
+//! entry must be recovered, and every recovered entry must have been appended. Opening a damaged log must
+//! either recover a prefix of it or return `Corrupt`. An entry must never be torn.
 //!
 //! Input: a sequence of appends, truncations and crashes, then damage; or the octets of one file.
 
@@ -283,8 +283,8 @@ fn entry(index: u64, term: u64, length: usize) -> Entry {
     Entry { index, term, payload: payload.into() }
 }
 
-/// Whether a record begins with zeros up to the end of a sector. If so, damage after that sector can look
-/// like a torn write.
+/// Returns whether all octets from the record's start (`begin`) to the next sector boundary are zero. If so,
+/// that sector looks unwritten, and damage after it can look like a torn write.
 fn begins_with_unwritten_sector(file: &[u8], begin: usize) -> bool {
     let sector = begin.next_multiple_of(512).min(file.len());
     sector > begin && file[begin..sector].iter().all(|octet| *octet == 0)

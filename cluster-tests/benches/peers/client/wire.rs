@@ -45,7 +45,7 @@ impl Wire {
         Self::over(TcpStream::connect((Ipv4Addr::LOCALHOST, port))?, tls)
     }
 
-    /// Connects in plaintext from another address on loopback.
+    /// Connects in plaintext to a port on 127.0.0.1, from the loopback address `source`.
     pub(crate) fn connect_from(source: Ipv4Addr, port: u16) -> Result<Self> {
         let socket = rustix::net::socket(AddressFamily::INET, SocketType::STREAM, None)?;
         rustix::net::bind(&socket, &SocketAddrV4::new(source, 0))?;

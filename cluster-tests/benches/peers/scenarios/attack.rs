@@ -86,7 +86,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         (waits, attack.join())
     });
     let took = took.ok().context("the attacker's thread panicked")?;
-    // This scenario runs its own server instead of the one in `stage`, so it records no machine load.
+    // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+    // scenario's own server as another program.
     let mut record = |key, value| stage.book.record(key, stage.server.name(), value, None);
     record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
     record("attack-locked", waits.iter().filter(|wait| wait.is_none()).count() as f64);
@@ -106,8 +107,9 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Starts the server, and logs each owner in once. This login replaces the cheap password hash with a hash of
-/// the default cost. The login cache has no entry for the new hash.
+/// Starts the server, and logs each owner in once. The accounts are created with a cheap password hash, and
+/// this login replaces it with a hash of the default cost. The login cache has no entry for the new hash, so
+/// the owner's next login needs a full password check.
 fn prepare(owners: usize) -> Result<TestServer> {
     raise_descriptors();
     let options = Options { log_filter: Some("info".into()), ..Options::default() };

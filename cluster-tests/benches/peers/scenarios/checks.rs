@@ -60,12 +60,13 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             stage.settle_processes(&[server.pid()]);
             let before = count()?;
             let (sent, rate) = deliver(&server, client, &message, stage.time() * LONGER)?;
-            // Mail that fails the checks is in Junk.
+            // Mail that fails the checks goes to Junk, so counting INBOX also confirms that no mail failed.
             let filed = count()? - before;
             if filed != sent {
                 bail!("{key}: {sent} messages were accepted, but {filed} are in INBOX");
             }
-            // This scenario runs its own server instead of the one in `stage`, so no load is recorded.
+            // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+            // scenario's own server as another program.
             stage.book.record(key, stage.server.name(), rate, None);
         }
         Ok(())

@@ -15,7 +15,7 @@ use crate::host::process::memory;
 use crate::results::OWN;
 use crate::server::address;
 
-/// Number of recipients of each message that fills the INBOXes before the measurement.
+/// Number of recipients per message when the INBOXes are filled before the measurement.
 const RECIPIENTS: usize = 50;
 
 /// Measures resident memory after a restart, when all users exist.

@@ -92,7 +92,8 @@ fn measure_run(
         pause(Duration::from_millis(10));
     }
     let took = sent.began.elapsed().as_secs_f64();
-    // This scenario runs its own server instead of the one in `stage`, so it records no machine load.
+    // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+    // scenario's own server as another program.
     stage.book.record("outgoing", stage.server.name(), messages as f64 / took, None);
     Ok(())
 }

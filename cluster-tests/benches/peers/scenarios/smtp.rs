@@ -13,8 +13,9 @@ use crate::results::OWN;
 const PARCEL: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 4_096, connections: 64 };
 
 /// CPU time is measured from the first octet until the server is idle. The CPU time of deferred work, such as
-/// packing bodies, is spread evenly over all messages of this group. The single mailbox gets enough messages
-/// to be indexed for searches. The others are indexed only in a long series of runs.
+/// packing bodies, is spread evenly over all messages of this group. Delivery to a single mailbox also
+/// includes the cost of the search index, because that mailbox gets enough messages to be indexed. With
+/// delivery to many mailboxes, each mailbox gets enough messages only in a long series of runs.
 pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let users: Vec<usize> = (SPREAD..SPREAD + stage.options.sizes.spread).collect();
     let roots = stage.server.roots();

@@ -46,7 +46,7 @@ impl BenchContext<'_> {
         }
     }
 
-    /// Calls `once` once for each run. The option `--runs` sets the number of runs.
+    /// Calls the closure once for each run. The option `--runs` sets the number of runs.
     pub(crate) fn runs(&mut self, mut once: impl FnMut(&mut Self) -> Result<()>) -> Result<()> {
         (0..self.options.runs).try_for_each(|_| once(self))
     }

@@ -14,7 +14,7 @@ use super::target::{Ports, Server, address};
 use crate::client::workers::run_workers;
 
 /// Argon2id hash of the password, with the lowest cost. A user's first login replaces it with a hash of the
-/// default cost. Dovecot, in contrast, stores its passwords in plaintext.
+/// default cost. Dovecot, in contrast, is configured with plaintext passwords.
 pub(crate) const PASSWORD_HASH: &str =
     "$argon2id$v=19$m=64,t=1,p=1$U3Rlcm5hQmVuY2htYXJrcw$hcqpOuNhyLepn10OT/JLVv87tJu18iNz1Hdk44BZmdA";
 
@@ -43,8 +43,8 @@ impl SternaServer {
     }
 }
 
-/// Returns the default settings with three changes: one address may open many connections, it may log in
-/// without TLS, and only warnings are logged.
+/// Returns the default settings with three changes: one IP address may open many connections, clients on
+/// loopback may log in without TLS, and only warnings are logged.
 pub(super) fn default_options() -> Options {
     let connections = "connections_per_source = 100000\n".to_owned();
     Options {

@@ -58,8 +58,8 @@ unsafe extern "C" fn fdb_future_set_callback(
     0
 }
 
-/// Reads a future's result. The result does not move while the future exists, so `read` may give C pointers
-/// into it.
+/// Reads a future's result. The result does not move while the future exists, so `read` may return
+/// pointers into the result to the C caller.
 ///
 /// # Safety
 /// `future` must be a future's handle.

@@ -8,7 +8,7 @@ use crate::errors::Code;
 /// A handle: an `Arc` as a raw pointer.
 pub(super) type Handle = *mut c_void;
 
-/// Converts a reference to a handle. [`take_back`] releases it.
+/// Turns an `Arc` into a handle. [`take_back`] releases the handle.
 pub(super) fn into_handle<T>(value: Arc<T>) -> Handle {
     Arc::into_raw(value).cast_mut().cast()
 }
@@ -25,7 +25,7 @@ pub(super) unsafe fn lend<T>(handle: Handle) -> Arc<T> {
     }
 }
 
-/// Converts a handle back to its reference.
+/// Turns a handle back into its `Arc`.
 ///
 /// # Safety
 /// As for [`lend`]; the handle must not be used afterwards.

@@ -13,7 +13,7 @@ use crate::network;
 use crate::options::Options;
 use crate::overlay::Overlay;
 
-/// Interval of retries while the cluster is configured as `away`.
+/// Interval at which a call is retried while the cluster file has the setting `away` (no responses).
 const AWAY: Duration = Duration::from_millis(5);
 
 /// A transaction. The client holds one reference to it, and each call in progress holds another.
