@@ -1,6 +1,6 @@
 //! Relations between domain names.
 
-/// Returns whether a name is the domain or one of its subdomains, ignoring case and a final dot.
+/// Returns whether `name` is `domain` or one of its subdomains. Ignores case, and a final dot in `domain`.
 pub fn is_same_or_below(name: &str, domain: &str) -> bool {
     let domain = domain.strip_suffix('.').unwrap_or(domain);
     let split = name.len().checked_sub(domain.len()).filter(|split| name.is_char_boundary(*split));

@@ -45,7 +45,8 @@ pub struct Arrival<'a> {
     pub received: Timestamp,
 }
 
-/// Returns the distinct domains in From. Returns at most [`limits::AUTHOR_DOMAINS`] + 1 domains.
+/// Returns the distinct domains in From, at most [`limits::AUTHOR_DOMAINS`] + 1. The extra domain shows that
+/// the limit is exceeded.
 pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
     let mut domains: Vec<DomainName> = Vec::new();
     for author in authors::authors(&message[..header::length(message)]).from {
@@ -159,7 +160,7 @@ async fn spf(resolver: &Resolver, arrival: Arrival<'_>, deadline: Instant) -> Sp
     SpfFact { result, domain, is_helo: sender.is_none() }
 }
 
-/// Returns the domains that SPF and DKIM may confirm.
+/// Returns the domains that SPF and DKIM have checked, each with its result, for the DMARC evaluation.
 fn identifiers(spf: &SpfFact, dkim: &[DkimSignature]) -> Vec<Identifier> {
     let is_confirmed = match spf.result {
         SpfResult::Pass => Some(true),

@@ -13,14 +13,15 @@ use crate::limits;
 use crate::net::ip_network::neighbourhood_key;
 use crate::smtp::codec::ReversePath;
 
-/// Returns whether a message is suspicious: its spam score is raised, and neither SPF nor DMARC confirms its
-/// sender.
+/// Returns whether a message is suspicious: its spam score reaches the greylisting threshold, and neither SPF
+/// nor DMARC confirms its sender.
 pub fn is_suspicious(verdict: &Verdict) -> bool {
     !verdict.is_sender_confirmed && verdict.score_tenths >= limits::GREYLIST_SCORE_TENTHS
 }
 
-/// Returns whether the client must send the message again. The greylist records the client's network, since
-/// large senders retry from another address. Returns `false` if the store is unavailable.
+/// Returns whether the client must send the message again. The greylist records the client's network instead
+/// of its IP address, because large senders retry from another IP address. Returns `false` if the store is
+/// unavailable.
 pub async fn must_wait(database: &Database, client: IpAddr, sender: &ReversePath) -> bool {
     let sender = sender.as_ref().map(|sender| sender.to_string().to_lowercase()).unwrap_or_default();
     let network = neighbourhood_key(client).to_string();

@@ -108,7 +108,7 @@ impl Judge {
         Self { sources, directory, policy, names }
     }
 
-    /// Periodically tests the DNS lists that are switched off, until shutdown starts.
+    /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
     pub async fn watch_lists(self, drain: Drain) {
         let Sources { resolver, blocklists, allow_lists, .. } = &*self.sources;
         let watch = async {

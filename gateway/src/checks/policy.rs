@@ -15,7 +15,7 @@ pub struct PolicyConfig {
     pub enabled: bool,
     /// Networks that are exempt from the checks.
     pub unchecked_networks: Vec<Network>,
-    /// Action for mail that fails DMARC, if the domain's policy is to quarantine or reject it.
+    /// Action for mail that fails DMARC, if the domain in From has a policy of quarantine or reject.
     pub dmarc_fail: FailureAction,
     /// Action for mail that claims to come from a domain of this system, if neither SPF nor DKIM confirms it.
     pub own_domain_unauthenticated: FailureAction,
@@ -72,7 +72,7 @@ pub enum UnforwardedAction {
 pub enum Greylisting {
     /// No mail is greylisted.
     Off,
-    /// Mail with a raised spam score and no SPF or DMARC pass.
+    /// Mail that reaches the spam score for greylisting and has no SPF or DMARC pass.
     Suspicious,
 }
 

@@ -32,15 +32,15 @@ pub(super) struct Senders {
     pub(super) confirmed_author_domain: Option<String>,
 }
 
-/// A message, prepared for matching against rules. Each field is computed when a rule first needs it, and is
-/// then reused for all domains.
+/// A message, prepared for matching against rules. The data that a rule needs is computed on first use, and
+/// is then reused for the rules of all domains.
 pub(super) struct RuleView<'m> {
     message: &'m [u8],
     section: &'m [u8],
     senders: &'m Senders,
     authors: OnceCell<Vec<Address>>,
-    /// Maps each field name in lower case to its values, one per line, normalized by `folded`. `None` if the
-    /// header exceeds the parser's limits.
+    /// Maps the lower-case name of each header field to its values. The values are normalized by `folded`,
+    /// and each ends with a line feed. `None` if the header exceeds the parser's limits.
     fields: OnceCell<Option<HashMap<String, String>>>,
     /// The file names and media types of the parts; `None` if the message exceeds the parser's limits.
     parts: OnceCell<Option<PartTypes>>,

@@ -1,6 +1,6 @@
 //! Accepts messages. A message for a single local recipient is usually stored in that recipient's mailbox at
 //! once. Any other message becomes a queue entry first; its local recipients get their copies right after the
-//! reply, without waiting for the queue worker.
+//! SMTP reply, without waiting for the queue worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -213,8 +213,8 @@ impl Deliverer {
     }
 }
 
-/// Returns the trace step that lists the recipients that the queue worker must handle. Returns `None` if
-/// there are no such recipients.
+/// Returns the trace step `queued`, which lists the pending remote recipients. The queue worker must handle
+/// these recipients. Returns `None` if there are none.
 fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
     let is_waiting = |one: &&Recipient| one.target == DeliveryTarget::Remote && !one.is_final();
     let waiting: Vec<_> = envelope.recipients.iter().filter(is_waiting).collect();

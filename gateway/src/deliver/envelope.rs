@@ -58,9 +58,10 @@ pub struct Envelope {
     #[serde(default)]
     pub return_path: ReversePath,
     /// Whether DSNs for failures are suppressed: an undeliverable message is put on hold for the operator
-    /// instead (invariant I7 in docs/architecture.md). Set in three cases:
+    /// instead (invariant I7 in docs/architecture.md). Set in four cases:
     ///
     /// - A backup region held the message while the primary region was unavailable.
+    /// - The message is from an external sender, and was merged from the queue of a former primary region.
     /// - This system accepted the message for a recipient with a mailbox on another server.
     /// - The message is junk, and is put on hold instead of being forwarded.
     #[serde(default)]
@@ -90,10 +91,12 @@ pub struct Envelope {
     pub journal: Option<Box<Journal>>,
 }
 
-/// The archives that get a copy of a message, and the recipients that the copies name.
+/// The archives that get a copy of a message, and the original recipients, which the copies list in their
+/// header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
-    /// Maps each archive's address to the postmaster address that is the sender of its copy; never empty.
+    /// Maps each archive's address to the envelope sender for that archive's copy, which is a postmaster
+    /// address. Never empty.
     pub archives: BTreeMap<Address, Address>,
     /// The addresses given in RCPT.
     pub recipients: Vec<SmtpAddress>,

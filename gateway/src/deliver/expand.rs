@@ -48,7 +48,8 @@ impl ResolvedRecipient {
         !self.groups.is_empty() || self.remote_addresses.iter().any(|address| *address != self.address)
     }
 
-    /// Returns whether the address only forwards to other systems, without passing through a local account.
+    /// Returns whether the address only forwards to other systems, and its mail passes through no local
+    /// account.
     pub fn has_no_mailbox(&self) -> bool {
         let ExternalForwards { addresses, accounts } = &self.external;
         self.accounts.is_empty() && accounts.is_empty() && addresses.len() == self.remote_addresses.len()

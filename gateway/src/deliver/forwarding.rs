@@ -16,7 +16,7 @@ use crate::trace::steps::{self, StepBuilder};
 /// Reason in the queue for a recipient that is put on hold.
 const JUNK_HELD: &str = "junk is not forwarded, and the address has no mailbox here";
 
-/// Why a message is not simply forwarded.
+/// Why the forwarding of a message is restricted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restriction {
     /// The message is junk. Other servers would regard this server as its source.
@@ -38,8 +38,8 @@ impl RestrictedForwards {
     /// members.
     ///
     /// With either restriction, forward-only accounts get a local copy. For junk, the addresses at other
-    /// systems are also removed. If that would leave no destination, they are marked to be put on hold
-    /// instead.
+    /// systems are also removed. If that would leave no destination, these addresses are kept instead, and
+    /// are marked to be put on hold.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -69,7 +69,7 @@ impl RestrictedForwards {
 
     /// Exempts forwarding targets from the hold. A message can be junk for one recipient and not for another.
     /// If both forward to the same address, the message is forwarded there. `recipients` yields every
-    /// recipient of the message, paired with `true` if its verdict is junk.
+    /// recipient of the message, paired with `true` if the message is junk for that recipient.
     pub fn exempt_clean<'a>(&mut self, recipients: impl Iterator<Item = (&'a mut ResolvedRecipient, bool)>) {
         if self.held.is_empty() {
             return;

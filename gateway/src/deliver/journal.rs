@@ -1,6 +1,6 @@
 //! Copies of messages for the archives of their domains (journaling). Each copy is a separate queue entry
-//! that is committed with the message's entry and shares its body. Header fields prepended to the copy record
-//! the original envelope.
+//! that is committed with the message's entry and shares its body. The original envelope is recorded in
+//! header fields that are prepended to the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,7 +109,8 @@ fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str
     }
 }
 
-/// Returns the header fields that record the envelope, split into parts of limited length.
+/// Returns the header fields that record the envelope. They are split into parts of limited length, one part
+/// for each copy.
 fn headers(sender: String, recipients: &[SmtpAddress]) -> Vec<String> {
     let from = format!("X-Envelope-From: <{sender}>\r\n");
     let mut parts = vec![from.clone()];

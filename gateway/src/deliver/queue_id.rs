@@ -1,6 +1,7 @@
 //! Keeps queue ids unique. An id consists of a millisecond timestamp and 36 random bits, so two messages can
 //! get the same id. The first message to be queued reserves the id. The reservation outlasts the delivery,
-//! because the operation ids of the message's copies are derived from the queue id.
+//! because the operation ids of the message's copies are derived from the queue id. If a later message could
+//! reuse the queue id, its copies would count as already stored.
 
 use sterna_storage::kv::{Transaction, idempotency};
 use sterna_storage::limits::OPERATION_RETENTION;

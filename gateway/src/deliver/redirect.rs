@@ -17,7 +17,7 @@ const DUPLICATE: &str = "redirected to an address that is a recipient already";
 pub enum RedirectTarget {
     /// The mail goes to this address.
     Address(SmtpAddress),
-    /// The mail goes to the recipient's local part in this domain.
+    /// The mail goes to this domain; each recipient keeps its local part.
     Domain(DomainName),
 }
 

@@ -154,8 +154,8 @@ pub(super) fn host_name(name: &Name) -> String {
     labels.join(".").to_ascii_lowercase()
 }
 
-/// Returns the absolute name; its labels may contain any characters. Returns `None` if a label is empty or
-/// too long, or if the whole name is too long.
+/// Parses `name` as a fully qualified DNS name. Its labels may contain any characters. Returns `None` if a
+/// label is empty or too long, or if the whole name is too long.
 pub(super) fn dns_name(name: &str) -> Option<Name> {
     let name = name.strip_suffix('.').unwrap_or(name);
     let labels: Vec<&[u8]> = name.split('.').map(str::as_bytes).collect();

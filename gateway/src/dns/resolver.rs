@@ -194,8 +194,8 @@ impl Resolver {
     }
 
     /// Returns whether mail may be sent to this address. Loopback addresses are excluded unless the
-    /// `loopback` setting allows them. Spammers' domains point to loopback, which would make this server
-    /// connect to itself.
+    /// `loopback` setting allows them. The reason is that some spammers' domains resolve to loopback, which
+    /// would make this server connect to itself.
     pub fn is_usable(&self, address: IpAddr) -> bool {
         self.is_possible(address) && (self.loopback || !address.to_canonical().is_loopback())
     }

@@ -15,7 +15,8 @@ use super::tsig_key::TsigKey;
 use crate::limits::DNS_UPDATE_TIMEOUT;
 use crate::net::with_timeout;
 
-/// Time to live of the records, in seconds. It is short, because each record is read only once.
+/// Time to live of the TXT records, in seconds. It is short, because each record answers an ACME challenge
+/// and is read only once.
 const TTL: u32 = 60;
 
 /// A client that changes DNS records at their primary name server.

@@ -64,7 +64,8 @@ pub(super) fn is_dmarc(text: &[u8]) -> bool {
 
 impl Record {
     /// Parses a record. An invalid tag gets its default value, with one exception: if the policy is invalid
-    /// and the record requests no reports, it counts as missing (RFC 9989 §4.10.1) and the result is `None`.
+    /// and the record requests no reports, the whole record is ignored (RFC 9989 §4.10.1) and the result is
+    /// `None`.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
         let tags = TagList::parse(text)?;
         let policy = tags.get("p").and_then(Policy::parse);

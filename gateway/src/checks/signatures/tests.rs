@@ -101,7 +101,8 @@ async fn unacceptable_signatures_are_refused() {
         ("s=dkim; t", "s=broken; t", TempError("key not available")),
     ] {
         assert!(signed.contains(from), "{from}");
-        // Only the signature field is changed. Its `h` tag lists From twice, so the second entry is removed.
+        // Only the signature field is changed. Its `h` tag lists From twice. The second entry is always
+        // removed, so that a test case can leave From unsigned by removing the first.
         let changed = signed.replacen(from, to, 1).replace("message-id : from;", "message-id;");
         let resolver = match expected {
             TempError(_) => {

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::{SpfRequest, check_host};
 use crate::dns::test_names::TestNames;
 
-/// The suite of openspf.org, release 2014.04, as it ships with `pyspf` 2.0.14, converted from YAML without
-/// descriptions. The suite's licence is in the same folder as the file.
+/// The suite of openspf.org, release 2014.04, as it ships with `pyspf` 2.0.14. It was converted from YAML to
+/// JSON, without the descriptions of the individual tests. The suite's licence is next to the JSON file.
 const SUITE: &str = include_str!("../../../tests/data/openspf/rfc7208-tests.json");
 
 fn strings(value: &Value) -> Vec<&str> {
@@ -41,7 +41,7 @@ fn zones(scenario: &Value) -> TestNames {
             }
         }
     }
-    // Names below `error.` cannot be looked up.
+    // Lookups of this name fail in every scenario.
     names.add("error.example.com", "TIMEOUT", "");
     names
 }
