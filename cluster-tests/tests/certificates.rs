@@ -52,12 +52,12 @@ fn renewed_certificates_are_used_without_restart() {
         connect(&server, name, authority).succeeded();
     }
     connect(&server, HOST_NAME, server.authority()).succeeded();
-    // A client that requests any other name gets the default certificate. That certificate is from the same
-    // authority, but is not valid for the requested name.
+    // A client that requests any other name gets the default certificate. The client trusts the CA of that
+    // certificate, but the certificate is not valid for the requested name.
     let other = connect(&server, "example.com", server.authority()).failed();
     assert!(other.all().contains("hostname mismatch"), "{}", other.all());
 
-    // One certificate is renewed. The other certificate gets a key that does not match it.
+    // Renew the default certificate. Give the certificate of `example.net` a key that does not match it.
     let renewed = certificates(folder.path(), "renewed", &[HOST_NAME]);
     let default = server.authority().with_file_name("certificate.pem");
     fs::copy(&renewed.key, key).expect("a writable folder");

@@ -330,7 +330,7 @@ fn administrator_clicks_through_console() {
     browser.click("Log out");
     browser.await_text("Log in");
     check_own_page(&server, &browser);
-    // On a single server the request for the cluster fails, and the browser reports that as an error.
+    // On a single server the request to `/v1/cluster` fails, and the browser reports that as an error.
     let errors: Vec<String> =
         browser.errors().into_iter().filter(|error| !error.contains("/v1/cluster")).collect();
     assert!(errors.is_empty(), "{errors:?}");

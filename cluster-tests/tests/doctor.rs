@@ -55,8 +55,8 @@ fn one_node_runs_doctor_at_two_and_alerts() {
     for check in ["quorum", "cluster", "versions"] {
         assert_eq!(finding(&last["findings"], check)["state"], "ok", "{last:#}");
     }
-    // The first run releases its lease only after it has written the log line, so a second run may have to
-    // wait.
+    // The first run releases its lease only after it has logged "doctor finished", so a second run may have
+    // to wait.
     wait_for("a second run", || json(third, &["doctor", "--store"])["started"].as_i64());
     assert_eq!(logged("doctor finding persists"), 0);
     let last = json(first, &["doctor", "--store"]);
@@ -263,7 +263,9 @@ fn doctor_connects_as_servers_and_programs_do() {
     };
     check(("", ""), all("ok", "valid certificate"));
     check(("\nauthority =", "\n# authority ="), all("problem", "invalid peer certificate"));
-    // STARTTLS must still be offered: the previous check must not count as a failed handshake.
+    // After a failed TLS handshake, the server stops offering STARTTLS to that client. The previous check
+    // rejected the certificate, but that must not count as a failed handshake: STARTTLS must still be
+    // offered.
     let mut expected = all("ok", "");
     expected[1] = ("IMAP", submissions, "problem", "the greeting is");
     check((&format!("imaps_port = {imaps}"), &format!("imaps_port = {submissions}")), expected);

@@ -61,7 +61,7 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
         let mut crowd = ManyConnections::default();
         crowd.join(fixture.server.port(service), (400, 0..40), false, &[]);
     }
-    // The probe client and the store have a few descriptors of their own.
+    // The margin of 16 allows for descriptors that the server uses for the probe client and for storage.
     wait_for("the server to close descriptors", || {
         (fixture.process.descriptors() <= before + 16).then_some(())
     });

@@ -11,8 +11,8 @@ use sterna_cluster_tests::server::{PASSWORD, Service, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 
-/// Attempts per thread. Most attempts hit a lockout or repeat a password that is known to be wrong. This is
-/// realistic: after a few minutes, the same is true of any guessing attack at full speed.
+/// Attempts per thread. Most attempts are refused because their IP address is locked out. This is realistic:
+/// after a few minutes, the same is true of any guessing attack at full speed.
 const TRIES_OF_A_THREAD: usize = 2_500;
 const THREADS: usize = 8;
 /// Accounts that log in during the attack.
@@ -62,7 +62,7 @@ fn connect(fixture: &AttackFixture, service: Service, number: usize) -> LineClie
     wire
 }
 
-/// Logs in from an address. Returns how long it took.
+/// Logs in from the IP address that `place` selects. Returns how long the login took.
 fn log_in(fixture: &AttackFixture, account: &str, place: usize) -> Duration {
     let begin = Instant::now();
     let mut wire = LineClient::connect_from(source(100_000 + place), fixture.server.port(Service::Imap));
@@ -94,7 +94,7 @@ fn password_guessing_does_not_block_other_logins() {
                 let service = services[thread % services.len()];
                 let mut number = 0;
                 while number < TRIES_OF_A_THREAD {
-                    // Each address makes a thousand attempts, so most attempts find it locked out.
+                    // Each IP address makes a thousand attempts, so it is locked out for most of them.
                     let mut wire = connect(fixture, service, thread * 1_000 + number / 1_000);
                     while number < TRIES_OF_A_THREAD && guess(&mut wire, service, thread * 100_000 + number) {
                         number += 1;

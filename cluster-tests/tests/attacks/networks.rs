@@ -1,5 +1,6 @@
-//! Clients that use many IPv6 networks, such as the range that a provider assigns to one customer. A load
-//! balancer announces the clients' addresses.
+//! Clients that connect from many IPv6 networks, for example from all subnets of the range that a provider
+//! assigns to one customer. The test acts as a load balancer and passes the clients' addresses to the server
+//! by the PROXY protocol.
 
 use std::time::{Duration, Instant};
 

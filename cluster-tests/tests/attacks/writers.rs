@@ -57,8 +57,8 @@ fn slow_messages_leave_memory_for_others() {
         b"RCPT TO:<ann@example.test>\r\n",
         b"DATA\r\n",
     ];
-    // The server reserves memory for the SIZE that each client announces, and runs out of memory to reserve
-    // before all clients have some. The probe client's small message must still be accepted.
+    // The server reserves memory for the SIZE that each client announces. Its memory budget is too small for
+    // all of these clients. The probe client's small message must still be accepted.
     crowd.join(fixture.server.port(Service::Mx), (400, 0..40), true, words);
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let literals: &[&[u8]] = &[login, b"b APPEND INBOX {50000000+}\r\n"];

@@ -14,7 +14,8 @@ use sterna_storage::bodies::RequestKind;
 use super::support::{BUCKET, noise};
 use crate::support::mail;
 
-/// Returns the options of a server on this bucket; `more` are additional lines of its section `[bodies]`.
+/// Returns the options of a server that stores its bodies on `s3`. `more` contains additional lines for the
+/// configuration section `[bodies]`.
 pub(crate) fn options(s3: &S3Server, more: &str) -> Options {
     let bodies = format!(
         "[bodies]\nstore = \"s3\"\nbucket = \"{BUCKET}\"\nendpoint = \"{}\"\nplain_http = true\n\

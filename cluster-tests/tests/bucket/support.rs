@@ -1,4 +1,4 @@
-//! A body store on a bucket of the S3 service in the test's process.
+//! A body store that uses an S3 bucket. The S3 service runs inside the test process.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! SCRAM with GNU SASL, which uses TLS channel binding, and with Python's cryptography.
+//! SCRAM logins by two clients: GNU SASL, which supports TLS channel binding, and a Python script that
+//! implements SCRAM with the standard library.
 
 use std::process::Command;
 

@@ -52,8 +52,8 @@ fn killed_node_leaves_its_delivery_to_another() {
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann"], &options);
-    // This remote server stalls before its greeting in the first delivery, and before its last reply in the
-    // second delivery.
+    // The test acts as the remote server for three deliveries. In the first it sends no greeting. In the
+    // second it receives the message, but sends no final reply. It completes only the third delivery.
     let listener = TcpListener::bind((remote, port)).expect("a free port");
     listener.set_nonblocking(true).expect("a socket");
     let begin = |subject: &str| {
@@ -82,7 +82,8 @@ fn killed_node_leaves_its_delivery_to_another() {
     sink.wait_for(2);
     print_uncaptured(&format!("delivered by another node {:.1?} after the kill", killed.elapsed()));
     wait_for("an empty queue", || mail::queue(&cluster.nodes[1]).is_empty().then_some(()));
-    // Only one message has arrived twice: the message for which the sender never got the final 250 reply.
+    // The sink gets only the two unfinished deliveries. The message "250 lost" had already reached
+    // `listener`, but its final 250 reply was never sent. It is the only message that has arrived twice.
     let messages = sink.messages();
     let count = |subject: &str| messages.iter().filter(|message| message.contains(subject)).count();
     assert_eq!(["Subject: once", "Subject: 250 lost", "Subject: 250 sent"].map(count), [1, 1, 0]);

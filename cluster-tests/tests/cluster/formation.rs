@@ -25,7 +25,7 @@ fn clusters(cluster: &TestCluster) -> BTreeSet<String> {
     (0..3).map(|node| cluster.status(node)["id"].to_string()).collect()
 }
 
-/// Returns the voters of both groups.
+/// Returns the voters of the Raft groups `config` and `mail`, as the node `seen_by` reports them.
 fn voters(cluster: &TestCluster, seen_by: usize) -> [Value; 2] {
     let status = cluster.status(seen_by);
     [0, 1].map(|group| status["groups"][group]["voters"].clone())
@@ -65,8 +65,8 @@ fn voters_create_one_cluster_in_any_order() {
 fn empty_disk_replaces_lost_voter() {
     let mut cluster = three_voters();
     deliver(&cluster.nodes[1], "ann", "before");
-    // The first node in the list is the one that creates the cluster. When it restarts with an empty data
-    // folder, it must not create a second cluster.
+    // The first node in `cluster.voters` is the one that creates the cluster. When it restarts with an empty
+    // data folder, it must not create a second cluster.
     cluster.nodes[0].kill();
     fs::remove_dir_all(cluster.nodes[0].data()).expect("removed");
     deliver(&cluster.nodes[1], "ann", "meanwhile");

@@ -104,8 +104,8 @@ fn copied_data_folder_is_reported_and_harmless() {
     assert_has(&cluster.nodes[0], "ann", &["the first stays".into()]);
 }
 
-/// Starts a cluster of three nodes, lets the third node leave, and then adds a fourth node as a voter.
-/// Returns the cluster, the fourth node, and the shared folder of bodies.
+/// Starts a cluster of three nodes, kills or pauses the third with `leave`, and then adds a fourth node as a
+/// voter. Returns the cluster, the fourth node, and the shared folder of bodies.
 fn joined_by_a_fourth(leave: impl FnOnce(&mut TestServer)) -> (TestCluster, TestServer, TempDir) {
     let (options, bodies) = shared_bodies();
     let mut cluster = TestCluster::start_with(&["ann"], &options);
@@ -117,8 +117,8 @@ fn joined_by_a_fourth(leave: impl FnOnce(&mut TestServer)) -> (TestCluster, Test
     (cluster, fourth, bodies)
 }
 
-/// Lets a node leave and come back. Checks that the node then follows a new leader that joined the cluster
-/// while the node was away.
+/// Kills or pauses a node with `leave`, and later brings it back with `come_back`. In between, a new node
+/// joins the cluster and becomes the leader. Checks that the returning node follows the new leader.
 fn follows_a_newcomer(leave: impl FnOnce(&mut TestServer), come_back: impl FnOnce(&mut TestServer)) {
     let (mut cluster, fourth, _bodies) = joined_by_a_fourth(leave);
     cluster.nodes[0].cli(&["cluster", "transfer", "4"]);

@@ -175,8 +175,8 @@ fn voter_with_empty_disk_cannot_vote() {
     });
     deliver(&cluster.nodes[2], "ann", "it asks the others");
     assert_has(&cluster.nodes[0], "ann", &["it asks the others".into()]);
-    // Only one of the three voters is left. The node with the empty data folder does not count towards a
-    // majority.
+    // After this kill, only one of the three voters can vote. The node with the empty data folder does not
+    // count towards a majority.
     cluster.nodes[1].kill();
     wait_for("a node without a quorum to become not ready", || (!cluster.nodes[0].is_ready()).then_some(()));
     cluster.nodes[1].launch();

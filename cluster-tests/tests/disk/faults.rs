@@ -1,7 +1,7 @@
 //! A test program, the crash writer, runs a fixed workload on a faulty disk. Each trial injects a fault at a
 //! different disk action: the disk is full, returns an error, or writes only half of the data. The program
 //! may continue or abort. In some trials the power is cut afterwards. Everything that was acknowledged must
-//! still exist, with matching counters. See `sterna_cluster_tests::faulty_disk`.
+//! still exist, and the stored counters must match the data. See `sterna_cluster_tests::faulty_disk`.
 //!
 //! The program retries what failed until it succeeds, so completing the work shows that it has recovered
 //! without a restart.
@@ -102,8 +102,9 @@ impl<'a> Trial<'a> {
             return Err(format!("the error does not name its cause: {said}"));
         }
         self.ledger.settle(told).map_err(|error| format!("{error}; {said}"))?;
-        // In half of the trials the power stays on. A machine usually keeps running after an unnoticed error,
-        // and data that never reached the disk can then still be read.
+        // In half of the trials the power stays on, because a machine usually keeps running after an
+        // unnoticed disk error. Data that never reached the disk can then still be read, as from the page
+        // cache.
         if at.is_multiple_of(2) {
             self.disk.keep_power()
         } else {

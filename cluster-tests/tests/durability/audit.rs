@@ -27,7 +27,8 @@ pub(super) struct Found {
 pub(super) struct Counts {
     pub(super) promised: usize,
     pub(super) doubtful: usize,
-    /// How many of the `doubtful` attempts resulted in a stored message.
+    /// `doubtful` counts the attempts that were sent completely but got no response. This field counts how
+    /// many of those attempts resulted in a stored message.
     pub(super) doubtful_there: usize,
     pub(super) messages: usize,
     pub(super) far: usize,

@@ -78,7 +78,8 @@ fn cluster_faults_lose_no_acknowledged_mail() {
 fn options(far: &Far, s3: &S3Server) -> Options {
     let of_bucket = server::options(s3, "");
     let far = far.options();
-    // A configuration must not contain a section twice.
+    // Both sets of options have a section `[bodies]`. Merge the two, because a configuration must not contain
+    // a section twice.
     let (before, bodies) = far.settings.split_once("[bodies]\n").expect("settings of bodies");
     let bodies = bodies.replace("segment_age_seconds = 1\n", "");
     Options {

@@ -20,9 +20,9 @@ use super::shared::{Line, RetryMode, SharedState};
 const MOST: usize = 40;
 /// Maximum number of messages that one command names.
 const NAMED: usize = 8;
-/// One editor, the bulk editor, copies its whole INBOX at once. This is the number of messages in that INBOX.
-/// Each message has `BULK_ADDRESSES` addresses, so their metadata is too large for one transaction and the
-/// server stores the copies in parts. No client may see a partial copy.
+/// Number of messages in the INBOX of the bulk editor, which is the one editor that copies its whole INBOX at
+/// once. Each message has `BULK_ADDRESSES` addresses in Cc. The metadata of all copies is therefore too large
+/// for one transaction, so the server uses several. No client may see a partially executed COPY.
 const BULK: usize = 100;
 const BULK_ADDRESSES: usize = 1000;
 
