@@ -15,7 +15,7 @@ pub struct Background {
 }
 
 impl Background {
-    /// Starts the program. It appends its output to the file `log` in this folder.
+    /// Starts the program. Its output is appended to the file `log` in `folder`.
     pub fn start(command: &mut Command, folder: &Path) -> Self {
         let output = folder.join("log");
         let log = File::options().create(true).append(true).open(&output).expect("a writable folder");

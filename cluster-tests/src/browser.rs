@@ -99,7 +99,7 @@ impl Browser {
         wait_for(&format!("{text:?} in the browser"), || (self.run(&script) == true).then_some(()));
     }
 
-    /// Clicks the first visible button or link with this text.
+    /// Clicks the last visible button or link with this text.
     pub fn click(&self, text: &str) {
         let xpath = format!(
             "//*[self::a or self::button or self::summary or self::label][contains(normalize-space(.), {})]",

@@ -1,4 +1,4 @@
-//! A cluster of three voters of the real binary, on one machine and with shared storage for bodies.
+//! A cluster of three voters that run the real binary on one machine and share the storage for bodies.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -66,7 +66,9 @@ impl TestCluster {
         self_joining_node(self.shared_folder(), free_port(), &format!("{voters}\nfrontend = true"))
     }
 
-    /// Returns the folder with `bodies` and the file `secret`, if the nodes share one.
+    /// Returns the folder that the nodes share, and panics if there is none. After [`Self::of_voters`] it
+    /// holds the subfolder `bodies` and the file `secret`. After [`Self::start`] it holds the bodies
+    /// directly.
     pub fn shared_folder(&self) -> &std::path::Path {
         self.shared.as_ref().expect("a shared folder").path()
     }
@@ -92,8 +94,8 @@ impl TestCluster {
     pub fn replace(&mut self, place: usize, by: usize) {
         self.nodes[by].cli(&["cluster", "remove", &self.numbers[place].to_string()]);
         self.nodes[place].kill();
-        // Delete the folder in a child process, because this process may have to serve the disk's FUSE
-        // requests.
+        // Delete the folder in a child process. The folder may be on a `faulty_disk::Disk`, and this process
+        // must then stay free to serve the FUSE requests.
         programs::run(Command::new("rm").arg("-rf").arg(self.nodes[place].data())).succeeded();
         let join = join_command(&self.nodes[by], 1);
         self.nodes[place].cli(&join.iter().map(String::as_str).collect::<Vec<_>>());

@@ -1,5 +1,5 @@
-//! Runs Exim as the mail hosts of other domains. Debian allows only one mail server to be installed, so
-//! `.ci/run` unpacks Exim's package into `~/.cache/sterna/exim`.
+//! Runs Exim as the mail hosts of other domains. Debian allows only one mail server to be installed, and that
+//! is Postfix here. So `.ci/run` only unpacks Exim's package, into `~/.cache/sterna/exim`.
 
 use std::env;
 use std::fs;

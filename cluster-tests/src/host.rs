@@ -47,8 +47,8 @@ pub fn wait_within<T>(timeout: Duration, what: &str, mut condition: impl FnMut()
             return value;
         }
         assert!(begin.elapsed() < timeout, "timed out waiting for {what}");
-        // Many conditions start a program, which is expensive. Poll less often the longer the wait lasts, to
-        // leave CPU time to other tests.
+        // Checking a condition is often expensive, because many checks start a program. Poll less often the
+        // longer the wait lasts, to leave CPU time to other tests.
         let pause = (asked.elapsed() * 5).min(begin.elapsed() / 4);
         std::thread::park_timeout(pause.clamp(Duration::from_millis(20), Duration::from_secs(1)));
     }

@@ -1,4 +1,4 @@
-//! Runs whole servers of the real binary with real clients, and injects faults between them.
+//! Runs the real server binary with real clients, and injects faults between the processes.
 //!
 //! Nothing here shares a parser with the server: the clients are external programs, or [`line_client`] if no
 //! program does what a test needs. A failure panics with the source location and the server's log.

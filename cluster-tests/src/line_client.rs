@@ -1,4 +1,4 @@
-//! A client that sends and reads lines, with or without TLS, and can stop at any octet.
+//! A client that sends and reads lines, with or without TLS, and can stop sending in the middle of a line.
 
 use std::fs;
 use std::io::{self, Read, Write};

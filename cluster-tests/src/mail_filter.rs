@@ -1,5 +1,5 @@
-//! Real programs that scan mail: a milter, and rspamd, SpamAssassin's spamd and clamd with minimal
-//! configurations.
+//! Real programs that scan mail: a milter, rspamd, clamd, and SpamAssassin's spamd. The last three run with
+//! minimal configurations.
 
 use std::fs::{self, Permissions};
 use std::net::TcpStream;

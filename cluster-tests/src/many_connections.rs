@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::host::TIMEOUT;
 use crate::process;
 
-/// Connections that are opened at the same time.
+/// Maximum number of connections that are being set up at the same time.
 const TOGETHER: usize = 64;
 
 /// Returns one of the many loopback addresses; 127.0.0.1 is left to well-behaved clients.

@@ -48,7 +48,8 @@ struct Open {
 }
 
 impl Network {
-    /// Adds a proxy for the node at index `place`, which listens on `port`. Returns the proxy's port.
+    /// Adds a proxy for the node at index `place`. `port` is the port at which the node listens. Returns the
+    /// proxy's port.
     pub fn add_proxy(&self, place: usize, port: u16) -> u16 {
         let door = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port on loopback");
         let address = door.local_addr().expect("a bound socket");
@@ -118,7 +119,7 @@ impl Network {
             thread::spawn(move || here.carry(back, from, to, true));
             Ok(())
         };
-        // Errors mean that the caller has already disconnected.
+        // Errors mean that the connecting process has already disconnected.
         let _ = joined();
     }
 

@@ -30,8 +30,8 @@ pub struct OpenLdap {
 }
 
 impl OpenLdap {
-    /// Starts the server with the entry `uid=LOCAL,ou=people,dc=example,dc=test`, which has this address and
-    /// password.
+    /// Starts the server with the entry `uid=LOCAL,ou=people,dc=example,dc=test`, which has this mail address
+    /// and password. `LOCAL` is the local part of the address.
     pub fn start(address: &str, password: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let certificates = certificates::generate(folder.path(), &["localhost"]);

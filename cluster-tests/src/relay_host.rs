@@ -269,8 +269,8 @@ smtpd_client_connection_rate_limit = 0
 anvil_status_update_time = 3600s
 ";
 
-/// Settings that shorten Postfix's timeouts, so that it soon tries the next server if a region does not
-/// answer.
+/// Settings that shorten Postfix's timeouts, so that it soon tries the next MX host if one does not answer.
+/// The two-region tests need this when a region is down.
 const BY_MX_RECORDS: &str = "\
 default_transport = smtp
 smtp_host_lookup = dns

@@ -206,7 +206,7 @@ impl TestServer {
         self.signal(Signal::HUP);
     }
 
-    /// Suspends the process until [`Self::resume`] (SIGSTOP). The process cannot exit while it is suspended.
+    /// Suspends the process until [`Self::resume`] (SIGSTOP). Meanwhile only SIGKILL can end it.
     pub fn pause(&self) {
         self.signal(Signal::STOP);
     }

@@ -20,7 +20,7 @@ pub struct SignedDns {
 }
 
 impl SignedDns {
-    /// Serves these records, in the form of a zone file. No other names exist.
+    /// Serves `records`, which are written in zone file syntax. No other names exist.
     pub fn start(records: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let (path, signer, port) = (folder.path(), free_port(), free_port());

@@ -101,7 +101,7 @@ impl SqlServer {
         wait_for("the SQL server", || program.log().contains(ready).then_some(()));
     }
 
-    /// Stops the server, which closes its connections.
+    /// Stops the server. All connections to it are closed.
     pub fn stop(&mut self) {
         let Some(program) = self.program.take() else { return };
         if self.product == Product::PostgreSql {

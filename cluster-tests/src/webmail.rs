@@ -68,8 +68,8 @@ impl WebProgram {
     }
 }
 
-/// Creates Roundcube's database, and writes the settings that the container image in
-/// `helm/compose-webmail.yaml` would generate by itself.
+/// Creates Roundcube's database, and writes the settings that `helm/compose-webmail.yaml` leaves out because
+/// Roundcube's container image generates them.
 fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
     let (database, configuration) = (folder.join("database"), folder.join("config"));
     let schema = format!(

@@ -2,8 +2,8 @@
 //! returned as they are stored, QUIT removes exactly what was deleted, and a client that makes too many
 //! errors is disconnected.
 //!
-//! Input: two octets of settings (connection and logins, and how to split the input), then what the client
-//! sends.
+//! Input: two octets of settings, then what the client sends. The first octet selects the properties of the
+//! connection and how logins fail. The second octet selects how the input is split.
 
 #![no_main]
 
@@ -28,8 +28,8 @@ const MESSAGES: [&[u8]; 5] = [
 
 fuzz_target!(|input: &[u8]| {
     let Some(([settings, seed], wire)) = wire::settings::<2>(input) else { return };
-    // The limit is high because even the shortest command can return a whole message, or a listing of all
-    // five messages.
+    // The memory limit is high because even the shortest command can return a whole message, or a listing of
+    // all five messages.
     let bound = 64 * wire.len() + (128 << 10);
     let run = |cut| memory::bounded(bound, || Dialogue::new(settings).run(wire, cut));
     let whole = run(Cut::Whole);

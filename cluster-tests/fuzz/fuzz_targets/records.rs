@@ -14,8 +14,8 @@ use sterna_storage::Result;
 use sterna_storage::fuzzing::{self, Check};
 use sterna_storage::kv::record::Record;
 
-/// Checks for the decoders outside the storage layer. The first octet of the input is an index into these
-/// checks followed by the storage layer's checks.
+/// Checks for the decoders outside the storage layer. The storage layer's checks are appended to this list,
+/// and the first octet of the input is an index into the combined list.
 const ABOVE: [Check; 2] = [envelope, summary];
 
 fuzz_target!(|input: &[u8]| {
@@ -24,7 +24,8 @@ fuzz_target!(|input: &[u8]| {
     let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
     // The largest decoded values take a few hundred octets of memory per stored octet. The constant term
-    // covers one frame of an encrypted body: its decoder allocates the stated length, even for a short input.
+    // covers one frame of an encrypted body: the decoder allocates a buffer of the frame's stated length,
+    // even if the input is shorter.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
 });

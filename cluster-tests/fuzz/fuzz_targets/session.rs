@@ -1,5 +1,5 @@
-//! Whole IMAP sessions on a mail store in memory, each with its own account. Every command gets a response, a
-//! client can parse everything that is sent, and the client's view of the mailbox stays consistent.
+//! Whole IMAP sessions on a mail store in memory, each with its own account. Checks that a client can parse
+//! everything that the server sends, and that the client's view of the mailbox stays consistent.
 //!
 //! Input: one octet that selects the session's first commands (such as LOGIN, ENABLE and SELECT), then what
 //! the client sends.

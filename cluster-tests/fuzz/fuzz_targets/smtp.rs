@@ -1,7 +1,8 @@
 //! SMTP as server and as client: the dialogue does not depend on how the input is split, only CRLF.CRLF ends
 //! a message, and neither side exceeds its limits.
 //!
-//! Input: three octets of settings (role, policy, and how to split the input), then what the peer sends.
+//! Input: three octets of settings, then what the peer sends. The octets select the role, the policy (the
+//! configuration, and which requests the server rejects), and how the input is split.
 
 #![no_main]
 
@@ -258,7 +259,7 @@ fn end_of_text(text: &[u8]) -> Option<usize> {
 }
 
 /// Converts the text sent by DATA to the expected message: removes the final dot, dot-stuffing and NUL
-/// octets, and completes line endings. On submission a bare CR ends a line; in other roles it is removed.
+/// octets, and converts a bare LF to CRLF. On submission a bare CR ends a line; in other roles it is removed.
 fn plain(text: &[u8], role: Role) -> Vec<u8> {
     let text = &text[..text.len() - 3];
     let (mut plain, mut line_start) = (Vec::new(), true);

@@ -104,8 +104,8 @@ fn imap_literal(text: &[u8], binary: bool) -> &[u8] {
     &octets[length..]
 }
 
-/// Parses an atom, a number or a flag. Brackets are ordinary characters of keywords (RFC 9051 §9,
-/// atom-specials).
+/// Parses an atom, a number or a flag. A square bracket does not end the item, because a keyword may contain
+/// `[` (RFC 9051 §9, atom-specials).
 fn imap_atom(text: &[u8]) -> &[u8] {
     let end = text.iter().position(|octet| b" ()\"{".contains(octet)).unwrap_or(text.len());
     assert!(end > 0 && !text[..end].iter().any(u8::is_ascii_control), "{}", shown(text));

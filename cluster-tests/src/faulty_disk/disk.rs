@@ -88,7 +88,7 @@ impl Disk {
         self.state.lock().failed
     }
 
-    /// Simulates a power loss after the program has ended.
+    /// Simulates a power loss, in which unsynced changes may be lost. Call it after the program has ended.
     pub fn lose_power(&self) {
         self.state.lock().lose_power();
     }

@@ -1,5 +1,5 @@
-//! State of a disk while a program runs on it: carries out the program's actions with the planned faults, and
-//! counts them.
+//! State of a disk while a program runs on it: counts the program's actions, carries them out, and injects
+//! the planned faults.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -116,7 +116,8 @@ impl State {
         if self.has_power { Ok(()) } else { Err(Errno::EIO) }
     }
 
-    /// Carries out an action, unless a fault is planned for it.
+    /// Counts an action and runs `body`, which carries it out. If the action is planned to fail, `body` is
+    /// given the failure to simulate.
     pub(super) fn act<T>(
         &mut self,
         action: Action,

@@ -1,4 +1,4 @@
-//! Files and folders in memory, each with its durable state and the changes since then (see `power_loss`).
+//! Files and folders in memory, each with its durable state and its unsynced changes (see `power_loss`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};

@@ -18,7 +18,7 @@ pub enum Fault {
     /// 404, as from a proxy while the service behind it starts; the request is not executed. Not in
     /// [`Self::ALL`], because the client cannot overcome it by retrying.
     NotThere,
-    /// This status and error code; the request is not executed. Not in [`Self::ALL`].
+    /// A response with this HTTP status and S3 error code; the request is not executed. Not in [`Self::ALL`].
     Refused(u16, &'static str),
     /// No response; the request is not executed.
     NoAnswer,
@@ -86,7 +86,7 @@ impl S3Faults {
         self.state.lock().next.len()
     }
 
-    /// From now on, injects one of the faults into each request with this probability.
+    /// From now on, each request gets a fault with this `probability`. The fault is drawn from `faults`.
     pub fn chance(&self, seed: u64, probability: f64, faults: &[Fault]) {
         self.state.lock().chance = Some((StdRng::seed_from_u64(seed), probability, faults.to_vec()));
     }

@@ -13,7 +13,7 @@ use std::thread;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tun_rs::{DeviceBuilder, SyncDevice};
 
-/// Octets of the longest packet, as on Ethernet.
+/// Maximum size of a packet in octets, as on Ethernet.
 pub(super) const MTU: u16 = 1500;
 /// All hosts are in one network of this prefix length.
 const PREFIX_LENGTH: u8 = 16;

@@ -1,6 +1,7 @@
 //! Workload of transactions on bare keys. The expected content follows from the seed and from the number of
 //! transactions of each client, so the whole store is checked against a model.
 //!
+//! Each key begins with a fixed prefix: for example, `h c` is the letter `h` followed by the client's number.
 //! Transaction `n` of client `c` makes these changes:
 //!
 //! - It stores `n` under the key `h c`.
@@ -26,7 +27,7 @@ use crate::speech::say;
 
 /// Number of concurrent writers.
 const CLIENTS: u8 = 6;
-/// Pairs of slots of each client.
+/// Number of slots of each client.
 const SLOTS: u8 = 24;
 
 /// Opens the store, checks its content, then writes.

@@ -3,8 +3,8 @@
 //! acknowledged it.
 //!
 //! Its arguments are the folder, the seed, the number of the run, the workload, the number of commits, and
-//! `honest` or `liar`: a liar reports commits before they are made, which the tests must detect. It prints
-//! these lines:
+//! `honest` or `liar`. With `liar`, the program reports commits before they are made, which the tests must
+//! detect. The program prints these lines, in which N identifies a transaction or a message:
 //!
 //! | line | means |
 //! | --- | --- |
