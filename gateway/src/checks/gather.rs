@@ -45,8 +45,8 @@ pub struct Arrival<'a> {
     pub received: Timestamp,
 }
 
-/// Returns the distinct domains in From, at most [`limits::AUTHOR_DOMAINS`] + 1. The extra domain shows that
-/// the limit is exceeded.
+/// Returns the distinct domains in From, at most [`limits::AUTHOR_DOMAINS`] + 1. The extra domain is counted,
+/// but not checked.
 pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
     let mut domains: Vec<DomainName> = Vec::new();
     for author in authors::authors(&message[..header::length(message)]).from {
