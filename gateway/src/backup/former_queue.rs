@@ -76,7 +76,8 @@ async fn merge_entry(
     if envelope.is_done() {
         return Ok(false);
     }
-    // External senders get no DSN after such a long delay, but local users do (invariant I7).
+    // `was_held` suppresses failure DSNs. The message may have waited long for this merge, so external
+    // senders get no DSN (invariant I7 in docs/architecture.md). Local users still get one.
     envelope.was_held |= envelope.origin.account.is_none();
     if !is_dry_run {
         let message = former.queued_message(entry).await?;

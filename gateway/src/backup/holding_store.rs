@@ -81,7 +81,7 @@ impl HoldingStore {
         Ok(listed.into_iter().map(|listed| listed.entry).collect())
     }
 
-    /// Reads the message, without the envelope's added header.
+    /// Reads the message. The result does not include the fields in `Envelope::added_header`.
     pub(super) async fn load(&self, entry: &Entry) -> Result<Bytes> {
         let reader = self.bodies.open_body(entry.body).await?;
         reader.read_all(0..reader.len()).await

@@ -145,7 +145,8 @@ impl Primary {
                 queue.put(tx, &entry)
             };
             match database.run_once_with_retention(operation, limits::HAND_OVER_RETENTION, add).await {
-                // The error does not say which of the ids is taken.
+                // The error does not say which queue id is taken, so the message and all its archive copies
+                // get new ids.
                 Err(Error::Exists(_)) => {
                     id = QueueId::new(held.created);
                     copies.iter_mut().for_each(|copy| copy.id = QueueId::new(held.created));

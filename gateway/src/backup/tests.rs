@@ -1,4 +1,4 @@
-//! Holding and hand-over between two sets of stores in memory.
+//! Tests how a backup region holds messages and hands them over. Each region has its own in-memory database.
 
 use std::time::Duration;
 

@@ -250,7 +250,7 @@ mod tests {
         };
         assert_eq!(listings("192.0.2.1").await, ["good.test"]);
         assert_eq!(listings("2001:db8::1").await, ["good.test"]);
-        // The list was switched off by its previous answer.
+        // `busy.test` lists this address, but its invalid answer for 192.0.2.1 has switched that list off.
         assert!(listings("192.0.2.3").await.is_empty());
         // Even if no mail arrives, the list is tested again when its test is due.
         let busy = &lists.0[1].state;

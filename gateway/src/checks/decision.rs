@@ -97,8 +97,7 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
 /// Judges a message by its spam score and the settings, without the domain's rules.
 fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut signals = Vec::new();
-    // If the author is authenticated, here or by a trusted ARC sealer, the other sender signals do not
-    // matter.
+    // Sender signals count only if neither this server nor a trusted ARC sealer has authenticated the author.
     if !facts.dmarc.is_aligned && !has_trusted_seal(facts, policy) {
         signals.extend(sender_signals(facts, policy));
     }
