@@ -1,4 +1,4 @@
-//! Reports of other mail systems arrive by mail and appear in tables.
+//! DMARC and TLS reports from other mail systems arrive by mail, and `sterna report` prints them as tables.
 
 use sterna_cluster_tests::server::TestServer;
 

@@ -1,4 +1,4 @@
-//! Steady mail from another mail server: numbered messages to the account `ann`.
+//! A steady load of incoming mail: another mail server sends numbered messages to the account `ann`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

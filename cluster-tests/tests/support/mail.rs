@@ -52,7 +52,7 @@ pub(crate) fn greet_over(mut wire: LineClient) -> LineClient {
     wire
 }
 
-/// Delivers one message to `account` from outside, which also shows that the server works.
+/// Delivers one message to `account` from outside. Tests also use this to check that the server works.
 pub(crate) fn deliver(server: &TestServer, account: &str, subject: &str) {
     let mut wire = greet(server);
     wire.ask("MAIL FROM:<someone@elsewhere.test>", "250");

@@ -1,7 +1,7 @@
 //! Under load, the primary region is cut off and reconnected. Then it is destroyed, and the other region
 //! takes over.
 //!
-//! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `faults` are repeated for that long before the
+//! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `FAULTS` are repeated for that long before the
 //! region is destroyed.
 
 use std::collections::BTreeMap;
@@ -68,7 +68,8 @@ fn lost_region_is_replaced_without_loss() {
     }
 
     // Messages that the backup region was holding were sent long ago, but have only just reached the primary
-    // region. The standby's lag counts from that arrival, so wait until its copies are newer than that.
+    // region. The standby's lag counts from that arrival, so wait until the standby has copied everything up
+    // to the arrival.
     let arrived = Instant::now();
     let is_complete = |lag: &Duration| *lag <= RPO && *lag + Duration::from_secs(2) < arrived.elapsed();
     let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(is_complete));
@@ -123,7 +124,7 @@ fn lost_region_is_replaced_without_loss() {
         .iter()
         .find(|(uid, subject)| program.messages.get(uid).is_some_and(|now| now != *subject));
     assert_eq!(moved, None, "a UID was reused");
-    // Postfix sends a message again if a region was lost before it replied.
+    // If a region was lost before it acknowledged a message, Postfix sends that message again.
     let repeated = arrived.values().map(|uids| uids.len() - 1).sum::<usize>();
     let log = world.postfix.log();
     let without_reply = log.matches("message may be sent more than once").count();

@@ -88,7 +88,7 @@ pub(super) fn start_joined(node: &mut TestServer, join: &[String]) {
     node.run();
 }
 
-/// Returns the name of the node at this index in the zone.
+/// Returns the DNS name of the region's node with the index `place`.
 pub(super) fn host_name(region: &str, place: usize) -> String {
     format!("mx{}.{region}.test", place + 1)
 }
