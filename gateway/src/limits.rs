@@ -15,8 +15,8 @@ pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 /// When a port is at its connection limit, each new client evicts an idle connection. Finding one means
-/// searching all connections, so each search keeps candidates for further evictions. Their number is the
-/// number of open connections divided by this value.
+/// searching all connections, so each search keeps candidates for further evictions. The number of these
+/// candidates is the number of open connections divided by this value.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
@@ -36,8 +36,8 @@ pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// Number of clients that are checked, starting with the first to connect. If they all have the same private
-/// address, a proxy or NAT probably hides their real addresses, and a warning is logged.
+/// A warning is logged if this many clients, counted from the first to connect, all have the same private
+/// address. In that case a proxy or NAT probably hides their real addresses.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.
@@ -132,8 +132,8 @@ pub const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Limits the share of time that a node spends on SCRAM checks. After a check, the node waits this many times
 /// as long as the check took, but at least [`SCRAM_CHECK_INTERVAL`].
 pub const SCRAM_CHECK_SHARE: u32 = 50;
-/// How long a login waits for its imported hash to be replaced. Without a quorum the login continues after
-/// this time.
+/// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
+/// for example without a quorum, the login continues after this time.
 pub const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of concurrent connections to an LDAP directory. Only logins that are not cached need a
 /// connection.
@@ -242,7 +242,8 @@ pub const LOGIN_LINE_OCTETS: usize = 12_288;
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Timeout for the next block of message data: RFC 5321 §4.5.3.2.5 allows clients three minutes.
 pub const MESSAGE_BLOCK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// Timeout for a message that arrives more slowly than [`MESSAGE_RATE_OCTETS_PER_SECOND`].
+/// A message times out once its transfer is this far behind the minimum rate,
+/// [`MESSAGE_RATE_OCTETS_PER_SECOND`].
 pub const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// Minimum transfer rate of a message over the last [`MESSAGE_TIMEOUT`], in octets per second.
 pub const MESSAGE_RATE_OCTETS_PER_SECOND: u64 = 1024;
@@ -397,7 +398,7 @@ pub const STRICT_SENDER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for another server's reply to QUIT; the mail is already delivered.
 pub const OUTBOUND_QUIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The reply to a refused login is delayed to the next multiple of this interval, so that the response time
-/// does not depend on the hash. The interval is longer than nearly all password checks.
+/// does not depend on the cost of the password hash. The interval is longer than nearly all password checks.
 pub const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
 /// Octets of a message that are buffered before they are sent to another server.
 pub const OUTBOUND_WRITE_OCTETS: usize = 64 * 1024;
@@ -419,8 +420,8 @@ pub const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// connections.
 pub const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
 /// Timeout for a delivery to another server, up to the final dot. The time needed to send the message at
-/// [`OUTBOUND_RATE_OCTETS_PER_SECOND`] is added to it. The timeout is longer than the reply timeouts of a
-/// transaction with one recipient.
+/// [`OUTBOUND_RATE_OCTETS_PER_SECOND`] is added to it. The timeout is longer than the sum of the reply
+/// timeouts in a transaction with one recipient.
 pub const OUTBOUND_DELIVERY_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Minimum transfer rate to another server after [`OUTBOUND_DELIVERY_TIMEOUT`], in octets per second.
 pub const OUTBOUND_RATE_OCTETS_PER_SECOND: u64 = 1024;
@@ -430,8 +431,8 @@ pub const REPLY_KEPT_OCTETS: usize = 800;
 pub const HOSTS_TRACKED: usize = 10_000;
 /// First backoff for a host that could not be reached.
 pub const HOST_FIRST_BACKOFF: Duration = Duration::from_secs(30);
-/// Maximum backoff for a host. It is much shorter than the maximum retry backoff of a message, so that a
-/// later retry finds the host available again.
+/// Maximum backoff for a host. It is much shorter than the maximum retry backoff of a message, so that the
+/// host's backoff has expired by the time of a later retry.
 pub const HOST_MAX_BACKOFF: Duration = Duration::from_secs(15 * 60);
 /// Maximum attachments of a message that are searched for a report.
 pub const REPORT_ATTACHMENTS: usize = 4;
@@ -451,8 +452,8 @@ pub const REPORT_MEMORY_OCTETS: usize = 8 * REPORT_UNPACKED_OCTETS;
 pub const REPORTS_HOURLY_OCTETS: i64 = 4 << 20;
 /// Minimum size that is charged to [`REPORTS_HOURLY_OCTETS`] for one report.
 pub const REPORT_LEAST_OCTETS: usize = 1 << 10;
-/// Maximum rows in a summary of reports for administrators. A row is a source of messages or a result of
-/// connections.
+/// Maximum rows in a summary of reports for administrators. A DMARC summary has one row per sending IP
+/// address. A TLS summary has one row per combination of result and host.
 pub const REPORT_SOURCES: usize = 10_000;
 /// Maximum reporters that are named in each row of a summary.
 pub const REPORT_REPORTERS: usize = 20;
@@ -502,8 +503,9 @@ pub const QUEUE_CLAIMS: usize = 64;
 pub const QUEUE_HANDED_OVER: usize = 128;
 /// Backoff of the queue worker after a storage error.
 pub const QUEUE_BACKOFF: Duration = Duration::from_secs(1);
-/// Backoff for a queue entry that only nodes with a newer release can read. It is short, because a node with
-/// the old release may claim the entry again when it is due.
+/// Backoff for a queue entry that only nodes with a newer release can read. When the entry is due, a node
+/// with the old release may claim it again and postpone it once more. The backoff is short, so that such
+/// repetitions add little delay.
 pub const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
 /// Average backoff of a queue entry after its claim could not be verified.
 pub const QUEUE_CLAIM_BACKOFF: Duration = Duration::from_secs(5);
@@ -518,8 +520,8 @@ pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum pause after a provider has asked this server to slow down.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// Controls how fast the connection limit for a rate-limited provider recovers. The limit grows by one after
-/// the provider has accepted this number of messages times the current limit.
+/// Controls how fast the connection limit for a rate-limited provider recovers. The limit grows by one each
+/// time the number of accepted messages reaches this value multiplied by the current limit.
 pub const PROVIDER_ACCEPTED: usize = 10;
 /// Number of concurrent deliveries per sender that a node treats as personal mail. Further deliveries count
 /// as bulk mail, which yields to other mail.
@@ -534,8 +536,8 @@ pub const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a backup region delays its reply to a message while it hands the message over to the primary
 /// region. The message is already durable.
 pub const HAND_OVER_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the primary region recognizes a repeated hand-over of the same message. This is longer than a
-/// backup region holds mail.
+/// How long the primary region recognizes a repeated hand-over of the same message. This exceeds the time for
+/// which a backup region holds mail.
 pub const HAND_OVER_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
 /// Number of held messages that are handed over in parallel. Each hand-over needs several round trips between
 /// the regions.
@@ -560,7 +562,7 @@ pub const QUEUE_GROUPS_PARALLEL: usize = 8;
 /// Maximum length of a Sieve script, in octets, so that it fits into a record of the directory. Scripts that
 /// mail programs generate are a few kilobytes long.
 pub const SIEVE_SCRIPT_OCTETS: usize = 60 * 1024;
-/// Maximum nesting of blocks and tests in a Sieve script; RFC 5228 §2.10.5 requires at least 15.
+/// Maximum nesting of blocks and tests in a Sieve script; RFC 5228 §2.10.7 requires at least 15.
 pub const SIEVE_NESTING: usize = 32;
 /// Maximum nesting of included Sieve scripts; RFC 6609 §3.1 requires at least three.
 pub const SIEVE_INCLUDES: usize = 10;
@@ -586,8 +588,8 @@ pub const SIEVE_HEADER_EDITS: usize = 64;
 pub const SIEVE_LIST_VALUES: usize = 100;
 /// Maximum lookups in one run of a Sieve script: included scripts, `duplicate` tests and `:list` tests.
 pub const SIEVE_QUESTIONS: usize = 64;
-/// Number of group members that are read at once. It is also the maximum number of recipients in a queue
-/// entry for members.
+/// Number of group members that are read at once. It is also the maximum number of recipients in each queue
+/// entry that distributes a message to the members.
 pub const GROUP_PAGE: usize = 500;
 /// Maximum number of mailing list members in one queue entry. The number is small because each member gets a
 /// separate delivery, and the entry is rewritten after each delivery.

@@ -116,8 +116,9 @@ impl ZoneEditor {
         Ok(Self { updater, zone })
     }
 
-    /// Reads the records that the zone itself contains, ignoring answers synthesized from wildcards. Fails if
-    /// the TSIG key is not permitted to update the zone.
+    /// Reads the records that the zone itself contains, ignoring answers synthesized from wildcards. The
+    /// check for wildcards sends an update message, so even a read fails if the TSIG key is not permitted to
+    /// update the zone.
     pub async fn read(&self, name: &str, kind: RecordKind) -> Result<ZoneContent, UpdateError> {
         let name = parse_name(name)?;
         if !self.zone.zone_of(&name) {

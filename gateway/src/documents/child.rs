@@ -13,8 +13,8 @@ use crate::limits::{DOCUMENT_CPU, DOCUMENT_MEMORY_OCTETS, DOCUMENT_OCTETS, INDEX
 /// Nice value that lowers the process's priority, so that mail handling gets the CPU first.
 const NICENESS: i32 = 5;
 
-/// Reads a document from the standard input, and writes its text in UTF-8 to the standard output. Fails if the
-/// document cannot be read.
+/// Reads a document from the standard input, and writes its text in UTF-8 to the standard output. Fails if
+/// the document cannot be read.
 pub fn run() -> ExitCode {
     match convert() {
         Ok(()) => ExitCode::SUCCESS,

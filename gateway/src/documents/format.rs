@@ -60,7 +60,8 @@ mod tests {
             let text = text(&sample(name), 10_000).expect("readable");
             assert!(text.contains(expected), "{name}: {text}");
         }
-        // The strings of all cells are stored together, so they come either before or after all numbers.
+        // An xlsx file stores the strings of all cells in one table. In the extracted text, the strings
+        // therefore come either before or after all numbers.
         let text = text(&sample("prices.xlsx"), 10_000).expect("readable");
         for part in ["Propeller Rudderblade Anchor chain Müller", "4711.5 99"] {
             assert!(text.contains(part), "{text}");

@@ -1,4 +1,5 @@
-//! Office documents: OOXML (docx, xlsx, pptx) and OpenDocument (odt, ods, odp). Both are archives of XML files.
+//! Office documents: OOXML (docx, xlsx, pptx) and OpenDocument (odt, ods, odp). Both are archives of XML
+//! files.
 
 use std::io::{BufRead, BufReader, Cursor, Read as _};
 
@@ -15,7 +16,7 @@ struct Markup {
     text: &'static [&'static str],
     /// Elements that end a paragraph or a cell.
     ends: &'static [&'static str],
-    /// Elements that stand for white space.
+    /// Elements that represent white space.
     spaces: &'static [&'static str],
 }
 

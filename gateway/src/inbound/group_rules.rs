@@ -131,7 +131,8 @@ impl PendingMessage {
         }
         let section = &self.incoming.message[..header::length(&self.incoming.message)];
         let authors = authors::authors(section);
-        // If submitted mail is resent, `check_header` has checked only Resent-From and Resent-Sender.
+        // For submitted mail with Resent fields, `check_header` has verified only Resent-From and
+        // Resent-Sender. So those addresses count as the authors, instead of the unverified From.
         let is_resent = account.is_some() && !authors.resent.is_empty();
         let checked = if is_resent { authors.resent } else { authors.from };
         let author = Author {
@@ -170,8 +171,8 @@ impl PendingMessage {
         Ok(())
     }
 
-    /// Returns the list members whose mail has bounced, if the message is a bounce to the return paths of
-    /// mailing lists. Each return path identifies one member. Refuses automatic replies to such paths,
+    /// If the message is a bounce to the return paths of mailing lists, returns the list members that could
+    /// not be reached. Each return path identifies one member. Refuses automatic replies to such paths,
     /// because the owners of a large list would otherwise receive every such reply.
     pub(super) async fn bounced_members(
         &self,

@@ -350,8 +350,8 @@ impl MxPolicy {
         self.mx.judge.greylists(store, judged, peer.address.ip(), sender).await
     }
 
-    /// Admits a DSN for forwarded mail. Its recipient is a rewritten return path, which is mapped back to the
-    /// original sender.
+    /// Admits a DSN about mail that this server has forwarded. Such a DSN is addressed to the rewritten
+    /// return path, which this function maps back to the original sender.
     async fn report_to_sender(
         &self,
         transaction: &Transaction<Admission>,
@@ -370,8 +370,8 @@ impl MxPolicy {
     }
 }
 
-/// Returns the domains whose policies apply to a message. These are the domains of the receiving accounts. If
-/// an address only forwards to other systems, the domain of that address is used.
+/// Returns the domains that determine the policies for a message. These are the domains of the receiving
+/// accounts. If an address only forwards to other systems, the domain of that address is used.
 fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<DomainId> {
     let mut domains = Vec::new();
     for AcceptedRcpt { admission, .. } in &transaction.recipients {

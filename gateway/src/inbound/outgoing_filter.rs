@@ -66,9 +66,9 @@ impl OutgoingFilter {
         let (id, login) = (intake.id, &account.address);
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
-        // The message is refused in any case, so it does not matter if the counter cannot be updated. Several
-        // messages that were scanned at the same time may each reach the limit. That is harmless, because
-        // each such message only puts the account's mail on hold again.
+        // The message is refused in any case, so it does not matter if the counter cannot be updated. If
+        // several messages are scanned at the same time, each of them may find the counter at or above the
+        // limit. That is harmless, because each such message only puts the account's mail on hold again.
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {

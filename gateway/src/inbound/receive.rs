@@ -94,7 +94,7 @@ impl PendingMessage {
     }
 
     /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok` this server is
-    /// responsible for it. A backup region runs no scripts, because they need the mail store.
+    /// responsible for the message. A backup region runs no scripts, because they need the mail store.
     pub async fn accept(
         mut self,
         resolver: &RecipientResolver,
@@ -126,7 +126,8 @@ impl PendingMessage {
             added.map_err(|error| storage_reply::reply_for(&error))?;
         }
         arrival.envelope.journal = archives;
-        // A backup region keeps the journal in the envelope, and makes the copies at the hand-over.
+        // A backup region makes no journal copies yet. It keeps the journal in the envelope, and the copies
+        // are made when the message is handed over to the primary region.
         if let Acceptor::Deliverer(_) = acceptor {
             let copies = journal::take_copies(resolver.directory(), &mut arrival.envelope, acceptor.now());
             arrival.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
@@ -290,8 +291,8 @@ impl PendingMessage {
     }
 }
 
-/// Returns the number of recipients at other systems. Targets of forwarding by a local address are not
-/// counted.
+/// Returns the number of recipients at other systems. A recipient is not counted if a local address forwards
+/// the message to it.
 fn remote_recipients(envelope: &Envelope) -> u32 {
     let is_remote = |at: &usize| {
         envelope.recipients[*at].target == DeliveryTarget::Remote && envelope.forwarded_by(*at).is_none()

@@ -59,8 +59,8 @@ pub enum RecipientLookup {
     Remote {
         /// The address.
         mailbox: SmtpAddress,
-        /// Whether the directory replica is current. If it is not, this node is cut off from the others, and
-        /// the domain may have been added to the directory in the meantime.
+        /// Whether the directory replica is current. If it is not, this node is cut off from the other nodes,
+        /// and the domain may have been added to the directory in the meantime.
         is_current: bool,
     },
 }
@@ -160,8 +160,8 @@ impl RecipientResolver {
         at_host && (is_role(local) || local.eq_ignore_ascii_case("mailer-daemon"))
     }
 
-    /// Returns the address that a bare `<postmaster>` stands for. This is the configured postmaster address.
-    /// If none is configured, it is `postmaster` in the default domain.
+    /// Returns the full address for a bare `<postmaster>`. This is the configured postmaster address. If none
+    /// is configured, it is `postmaster` in the default domain.
     async fn postmaster(&self) -> Result<SmtpAddress, Error> {
         let settings = self.directory.settings().await?;
         if let Some(address) = &settings.postmaster {

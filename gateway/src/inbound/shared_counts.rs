@@ -1,5 +1,5 @@
-//! Counts for limits that apply to all nodes together. Each node counts in memory and adds its changes to the store at
-//! intervals, so that no client waits for a commit.
+//! Keeps the counts for limits that apply to all nodes together. Each node counts in memory and adds its
+//! changes to the store at intervals, so that no client waits for a commit.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::limits;
 
-/// Counts by key, for at most [`limits::COUNTED_KEYS`] keys. Clones share the counts.
+/// Holds one count per key, for at most [`limits::COUNTED_KEYS`] keys. Clones share the counts.
 #[derive(Clone)]
 pub(super) struct SharedCounts<K> {
     counts: Cache<K, Arc<Count>>,

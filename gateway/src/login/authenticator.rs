@@ -35,7 +35,7 @@ use crate::{limits, metrics};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginConfig {
     /// Networks in which many users share one address, for example behind a webmail server or load balancer.
-    /// Failures from these networks are counted only per login, not per source.
+    /// Failures from these networks are counted only per login name, not per source.
     pub shared_sources: Vec<Network>,
     /// Memory per password hash, in KiB.
     pub hash_memory_kib: u32,
@@ -381,7 +381,8 @@ impl Authenticator {
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
         let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
         let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
-        // The hint does not depend on the stored hash, because the first login may replace that hash.
+        // This is the hint that the throttle keeps in memory, as opposed to `stored_hint`. It does not depend
+        // on the account's password hash, because the first login may replace that hash.
         let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
         let hint =
             Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));

@@ -49,8 +49,8 @@ impl MessageEdits {
         match edit {
             HeaderEdit::Add { name, value } => pieces.push(self.field(name, value)),
             HeaderEdit::Insert { position, name, value } => {
-                // The milter's positions include this server's Received field. That field is added on top
-                // later, and is not in `pieces`.
+                // For the milter, position 0 is this server's Received field. That field is not in `pieces`,
+                // because it is prepended later. So positions 0 and 1 both insert at the start of `pieces`.
                 let before = (*position as usize).saturating_sub(2);
                 let fields = pieces.iter().enumerate().filter(|(_, piece)| piece.name.is_some());
                 let place = match position {
@@ -182,7 +182,7 @@ mod tests {
         ] {
             assert_eq!(changed("X: x\r\n\r\n", add(value), &[]), format!("X: x\r\n{field}\r\n"), "{value:?}");
         }
-        // Lines that are not a field, and a message without a body.
+        // A field can also be added after a line that is not a valid field, and to an empty message.
         assert_eq!(changed("X: x\r\nhello", add("z"), &[]), "X: x\r\nhello\r\nY: z\r\n\r\n");
         assert_eq!(changed("", add("z"), &[]), "Y: z\r\n\r\n");
     }

@@ -18,8 +18,8 @@ pub(super) const DEFERRED: Reply =
 const VERSION: u32 = 6;
 /// Action flags for all changes that milters may request, as listed in [`EnvelopeEdit`] and [`HeaderEdit`].
 const ACTIONS: u32 = 0xff;
-/// Protocol flags that are offered to milters: [`Stage::unwanted`], [`Stage::unanswered`], SMFIP_SKIP (0x400) and
-/// [`LEADING_SPACE`]. SMFIP_RCPT_REJ (0x800) is not offered.
+/// Protocol flags that are offered to milters: [`Stage::unwanted`], [`Stage::unanswered`], SMFIP_SKIP (0x400)
+/// and [`LEADING_SPACE`]. SMFIP_RCPT_REJ (0x800) is not offered.
 const OPTIONS: u32 = 0x1f_f7ff;
 /// Protocol flag: the white space after a field's colon is part of the field's value.
 pub(super) const LEADING_SPACE: u32 = 0x10_0000;
@@ -123,7 +123,7 @@ pub(crate) enum Response {
     Continue,
     /// Continue without consulting this milter further.
     Accept,
-    /// Drop the message, and tell the client that it was accepted.
+    /// Drop the message, but give the client a positive reply.
     Discard,
     /// Refuse with this reply.
     Refuse(Reply),

@@ -82,7 +82,7 @@ enum MessageState {
 /// What the milters request for a message, apart from changes to its header and body.
 #[derive(Debug, Default)]
 pub struct FilteredMessage {
-    /// Whether to drop the message, and to tell the client that it was accepted.
+    /// Whether to drop the message. The client still gets a positive reply.
     pub is_discarded: bool,
     /// The reason, if the message is to be quarantined.
     pub quarantine: Option<String>,
@@ -230,7 +230,7 @@ impl Milter {
         }
     }
 
-    /// Sends a stage to the milter, unless the milter has no open message.
+    /// Sends a stage to the milter if the state of the current message is `Open`. Otherwise does nothing.
     async fn tell(
         &self,
         link: &mut Link,
