@@ -1,6 +1,6 @@
 //! Finds out which nodes have applied a change to the directory of domains and accounts. A node answers as
-//! soon as it has applied the change. After a timeout, it answers with its current version instead. Messages
-//! are versioned and of fixed length.
+//! soon as it has applied the change. After a timeout, it answers with its current version instead. Each
+//! query and each answer starts with a format octet and has only fixed-length fields.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

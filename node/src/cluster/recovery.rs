@@ -40,9 +40,9 @@ pub async fn recovery_state(
     Ok(found)
 }
 
-/// Returns the state of the group's folder. If an old copy was moved aside and has the newer log, returns the
-/// state of that copy instead. The old copy can be newer if the other nodes were lost before they had copied
-/// their state to this node.
+/// Returns the state of the group's folder. A folder that is found to be outdated is moved aside as the "old
+/// copy", and the other nodes fill a new folder. If those nodes were lost before they had finished, the old
+/// copy can have the newer log. In that case, returns the state of the old copy instead.
 async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::SurvivorState)> {
     let folder = ReplicaFolder::of(&group);
     folder.resume()?;
@@ -94,9 +94,9 @@ async fn keep_alone(
     folder.delete_old_copy()
 }
 
-/// Raises the generation of all other known nodes in the bucket. If such a node starts again, its data
-/// therefore counts as an old copy and is not served. Must be called before [`force_single_voter`], which
-/// deletes these nodes from the saved node list.
+/// Raises the generation that the bucket records for each other known node. If such a node starts again, its
+/// data has a lower generation, so the data counts as an old copy and is not served. Must be called before
+/// [`force_single_voter`], which deletes these nodes from the saved node list.
 pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     let (folder, credentials) = folder_of_node(config)?;
     let Identity { cluster, node } = credentials.facts.identity;

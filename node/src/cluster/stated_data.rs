@@ -1,6 +1,7 @@
 //! What a node reports about its data in the handshake: the generation (a counter that reveals old copies of
 //! the data folder), and the incarnation (an id) of each Raft group's folder. A node normally reads its last
-//! generation from the bucket. While the bucket is unavailable, it learns that number from the other nodes.
+//! generation from the bucket. While the bucket is unavailable, the node learns its last generation from the
+//! other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -87,8 +87,8 @@ impl ClusterNode {
         }
     }
 
-    /// Updates the seed nodes of the groups. A node that is not a member of a group sends its requests to any
-    /// seed node.
+    /// Updates the seed nodes of the groups. If this node is not a member of a group, it sends requests for
+    /// that group to any seed node.
     async fn watch_peers(&self, mut changes: watch::Receiver<Arc<NodeList>>) {
         loop {
             self.point_groups_at_peers();

@@ -1,4 +1,4 @@
-//! `[doctor]`: the daily checks, and the other servers that some checks need.
+//! `[doctor]`: the daily checks, and the external servers that some checks need.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

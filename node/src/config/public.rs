@@ -1,4 +1,4 @@
-//! `[public]`: the public HTTP and HTTPS ports, with the settings for mail programs.
+//! `[public]`: the public HTTP and HTTPS ports, and the settings that are announced to mail programs.
 
 use std::net::SocketAddr;
 
@@ -23,7 +23,8 @@ pub struct PublicSection {
     pub submissions_port: u16,
     /// Host name of the server for calendars and contacts (CalDAV and CardDAV at port 443), if there is one.
     pub calendar_host: Option<DomainName>,
-    /// Whether HTTPS also serves the console and the admin API, for accounts that log in.
+    /// Whether the HTTPS port also serves the console and the admin API. On that port, only accounts can log
+    /// in; the admin token is refused.
     pub console: bool,
     /// Maximum connections per listener.
     pub connections: usize,

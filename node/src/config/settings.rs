@@ -111,9 +111,9 @@ impl Config {
         if names.is_empty() { vec![self.host_name()] } else { names.clone() }
     }
 
-    /// Returns the name (RFC 6186, RFC 8314 §5.1) and port of each service that mail programs can use. Each
-    /// port is the standard port or the configured public port. It can differ from the listen port, because
-    /// a load balancer may map one to the other.
+    /// Returns the SRV name (RFC 6186, RFC 8314 §5.1) and port of each service that mail programs can use.
+    /// Each port is the standard port or the configured public port. It can differ from the listen port,
+    /// because a load balancer may map one to the other.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
         let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
         let services = [

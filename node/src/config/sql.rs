@@ -1,5 +1,5 @@
-//! `[[login.sql]]`: SQL databases with password hashes. Settings that cannot work are refused when the table
-//! is read.
+//! `[[login.sql]]`: SQL databases with password hashes. Settings that cannot work are refused when the TOML
+//! table is parsed.
 
 use std::path::PathBuf;
 

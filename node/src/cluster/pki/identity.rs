@@ -1,4 +1,4 @@
-//! The identity of a node, which its certificate contains, and the id of one run of its process.
+//! Two ids of a node: the identity in its certificate, and the id of one run of its process.
 
 use std::fmt;
 use std::str::FromStr;

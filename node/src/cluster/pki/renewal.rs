@@ -53,7 +53,8 @@ impl Renewal {
 
     /// Renews the certificate if at most a third of its lifetime is left. Also renews a certificate that is
     /// not valid yet, unless the previous certificate is valid. Returns whether the certificate was renewed.
-    /// The replaced certificate is saved as a fallback, in case the clock is ahead.
+    /// The replaced certificate is saved as a fallback: if the clock is ahead now and is corrected later, the
+    /// new certificate may not be valid yet.
     pub async fn renew_if_due(&self, now: Timestamp) -> anyhow::Result<bool> {
         self.use_previous_if_not_yet_valid(now)?;
         let current = self.live.current();

@@ -1,5 +1,6 @@
 //! TLS configurations of the cluster port. Only TLS 1.3 is used, and both sides present certificates from the
-//! cluster's CA. Session resumption is off, because it would let removed nodes connect again.
+//! cluster's CA. Session resumption is off, because a resumed session skips the certificate check and would
+//! let removed nodes connect again.
 
 use std::fmt;
 use std::sync::Arc;

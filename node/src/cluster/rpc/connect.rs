@@ -1,4 +1,4 @@
-//! Connects to another node: TCP, TLS, HTTP/2 and the handshake.
+//! Connects to another node: TCP, TLS, HTTP/2, and then the cluster's own handshake ([`Hello`]).
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -97,7 +97,7 @@ impl Dialer {
         tokio::time::timeout(limits::CONNECT_TIMEOUT, dialing).await.unwrap_or_else(nobody)
     }
 
-    /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the handshake.
+    /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the [`Hello`] handshake.
     async fn greet(&self, to: NodeId, stream: TlsStream<TcpStream>) -> Result<Sender, String> {
         let mut sender = start_http(stream).await?;
         let data = self.peers.stated().statement_to(to);
@@ -119,7 +119,7 @@ impl Dialer {
     }
 }
 
-/// Opens an HTTP/2 connection without the handshake.
+/// Opens an HTTP/2 connection over TLS, without the [`Hello`] handshake.
 pub(in crate::cluster) async fn connect(
     address: &NodeAddress,
     config: ClientConfig,

@@ -110,8 +110,9 @@ impl NodeConnection {
         let Some(presence) = self.presence.get() else {
             return Err((StatusCode::FORBIDDEN, "the handshake must come first".into()));
         };
-        // A node that is not in the list may have joined while this node was down, and a quorum may need its
-        // vote. But that node may not read or change stored data until it is in the node list.
+        // A caller that is not in the node list may have joined while this node was down. Its Raft calls are
+        // accepted, because a quorum may need its vote. But the caller must not read or change stored data
+        // until it is in the list.
         if matches!(lane, Channel::Transactions | Channel::Watches) && !self.peers.knows(self.from.node) {
             return Err((StatusCode::FORBIDDEN, "the calling node is not in the node list yet".into()));
         }

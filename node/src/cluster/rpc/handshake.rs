@@ -24,7 +24,7 @@ pub(in crate::cluster) const HELLO: &str = "/hello";
 /// Path of join requests.
 pub(in crate::cluster) const JOIN: &str = "/join";
 
-/// Response header that reports the address of another node with the caller's identity.
+/// Response header that reports the address of another node that uses the caller's identity.
 pub(in crate::cluster) const RIVAL: &str = "sterna-rival";
 
 const LANES: [Channel; 6] = [

@@ -145,8 +145,8 @@ impl RpcServer {
         hello.into_stream(config.clone()).await.map_err(|error| error_chain(&error))
     }
 
-    /// Serves a node's calls. Ends when the node disconnects or is excluded, when the certificate of either
-    /// side expires, or when the shutdown starts.
+    /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when the
+    /// certificate of either side expires, or when the shutdown starts.
     async fn serve_node(&self, stream: TlsStream<Stream>, peer: std::net::SocketAddr) -> Result<(), String> {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =

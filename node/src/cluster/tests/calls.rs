@@ -193,7 +193,8 @@ async fn timeout_reports_whether_call_was_sent() {
         )
     };
     assert_lost(asked(300).await);
-    // All permits are in use: one more call waits in the queue, and times out before the others.
+    // The limit on calls in flight is reached, so one more call waits in the queue. It times out before the
+    // calls in flight do.
     let crowd = futures::future::join_all((0..limits::CALLS_IN_FLIGHT).map(|_| asked(3_000)));
     let (crowd, one_more) = tokio::join!(crowd, asked(300));
     assert_not_sent(one_more, "could not be sent");

@@ -46,7 +46,8 @@ async fn stalled_peer_is_detected_within_seconds() {
     let caller = RpcClient::new(realm.live(7), peers, Incarnation::random());
     let begun = std::time::Instant::now();
     let stop = async {
-        // The first forwarded call shows that the handshake is complete.
+        // Waits until the proxy has forwarded 1 MiB. By then the handshake is complete and the call is being
+        // sent.
         stalled.passed.notified().await;
         stalled.stop.notify_waiters();
     };
