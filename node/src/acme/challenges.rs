@@ -23,7 +23,7 @@ pub(super) struct PublishedChallenges<'a> {
     records: Vec<(String, String)>,
 }
 
-/// Returns the challenge's name in the protocol.
+/// Returns the ACME challenge type for the configured kind of challenge.
 pub(super) fn challenge_type(kind: ChallengeKind) -> ChallengeType {
     match kind {
         ChallengeKind::Http => ChallengeType::Http01,
@@ -101,8 +101,8 @@ fn dns_updater(settings: &AcmeDnsSection) -> anyhow::Result<DnsUpdater> {
     Ok(DnsUpdater::new(server, key))
 }
 
-/// Returns the server name that the authority requests in its TLS handshake. For an IP address that is its
-/// reverse DNS name (RFC 8738 §6).
+/// Returns the server name that the authority requests in its TLS handshake. For an IP address, the server
+/// name is the reverse DNS name of the address (RFC 8738 §6).
 fn tls_server_name(identifier: &str) -> String {
     identifier.parse::<IpAddr>().map_or_else(|_| identifier.to_ascii_lowercase(), reverse_name)
 }

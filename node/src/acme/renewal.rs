@@ -54,8 +54,9 @@ impl Renewal {
         }
     }
 
-    /// Orders all certificates that are due, and returns the delay until the next check. `is_asked` means
-    /// that an operator wants failed orders to be retried now.
+    /// Orders all certificates that are due, and returns the delay until the next check. If `is_asked` is
+    /// set, failed orders are retried without waiting for their backoff. The flag is set at startup and when
+    /// an operator asks for a retry.
     async fn renew_due(&self, lease: &mut Lease, is_asked: bool) -> Result<Duration> {
         let mut pause = CERTIFICATES_INTERVAL;
         let mut is_held = false;
@@ -106,8 +107,8 @@ impl Renewal {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
         // Record the order as failed before placing it. If the store accepts no writes, this write fails and
-        // no order is placed. Without this check, the node would keep ordering certificates that it cannot
-        // store.
+        // no order is placed. Without this early write, the node would keep ordering certificates that it
+        // cannot store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");

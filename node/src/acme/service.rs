@@ -22,8 +22,8 @@ pub struct Acme {
 }
 
 impl Acme {
-    /// Uses the stored certificates, and answers challenges from now on. Returns `None` if the configuration
-    /// does not enable ACME.
+    /// Loads the stored certificates into `tls`, and starts answering challenges. Returns `None` if the
+    /// configuration does not enable ACME.
     pub async fn open(config: &Config, store: &CertificateStore, tls: &ServerTls) -> Option<Self> {
         if !config.acme.enabled {
             return None;

@@ -20,7 +20,8 @@ pub(super) struct StoredCertificates {
     pub(super) tls: ServerTls,
     /// The configured certificates, the default one first.
     pub(super) wanted: Arc<Vec<CertificateId>>,
-    /// Whether the first certificate in `wanted` replaces the default certificate that was loaded from files.
+    /// Whether the first certificate in `wanted` replaces the self-signed default certificate. That is the
+    /// case if `tls.certificate` is not set.
     pub(super) replace_default: bool,
     pub(super) state: Arc<State>,
 }
@@ -39,7 +40,8 @@ impl StoredCertificates {
         self.state.is_missing.load(Ordering::Relaxed)
     }
 
-    /// Uses the certificates that are stored now. Returns a watch that completes once they may have changed.
+    /// Loads the stored certificates into the TLS configuration. Returns a watch that completes once they may
+    /// have changed.
     pub(super) async fn load(&self) -> Result<Watch> {
         let (stored, changed) = self.store.certificates().await?;
         let chosen = self.choose(&stored, Timestamp::now());

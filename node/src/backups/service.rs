@@ -83,8 +83,9 @@ impl BackupService {
     /// Makes a backup. Fails with `Overloaded` if another backup is running. A target that held backups
     /// before but is empty now is refused, unless `is_new_target` is set.
     ///
-    /// `is_due` is an optional interval. If the last successful backup is younger than that interval, returns
-    /// `None` without making a backup. This happens, for example, when another node has just made a backup.
+    /// `is_due` is the minimum time between two backups, if there is one. If less time has passed since the
+    /// last successful backup, returns `None` without making a backup. This happens, for example, when
+    /// another node has just made a backup.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,
@@ -138,8 +139,8 @@ impl BackupService {
         self.target().await?.verify(is_quick, self.octets_per_second(), progress).await
     }
 
-    /// Restores missing data from the last backup made at or before `at`. Returns the time of that backup and
-    /// the totals.
+    /// Restores an account's missing data from the last backup made at or before `at`. Returns the time of
+    /// that backup and the totals.
     pub(crate) async fn restore(
         &self,
         at: Option<Timestamp>,

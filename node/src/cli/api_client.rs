@@ -125,7 +125,7 @@ impl Client {
         read_json(self.send_octets(Method::POST, path, octets).await?).await
     }
 
-    /// Requests a path whose response may be of any length.
+    /// Sends a GET request and returns the response body as a stream, without a size limit.
     pub(super) async fn download(&self, path: &str) -> anyhow::Result<Incoming> {
         Ok(self.send_octets(Method::GET, path, Bytes::new()).await?.into_body())
     }

@@ -32,7 +32,8 @@ impl GlobalOptions {
             return Ok(self.config.as_deref());
         }
         let usual = Path::new(DEFAULT_CONFIG);
-        // An unreadable folder is an error: the server must not silently start with the defaults.
+        // If the folder of the default file cannot be read, that is an error: the server must not silently
+        // start with the defaults.
         match usual.try_exists() {
             Ok(exists) => Ok(exists.then_some(usual)),
             // With `--server` the command does not need the file.

@@ -99,8 +99,8 @@ impl ApiCommands {
         if targets.is_empty() || is_same {
             return Ok(false);
         }
-        // Since an earlier import, an account may have been created in place of the alias. That account must
-        // not stop receiving its mail.
+        // An earlier import may have created this alias, and an account may have replaced it later. That
+        // account must not stop receiving its mail.
         if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
             bail!(
                 "{address} is an account in use. To forward its mail without a copy, use `sterna account set`"

@@ -11,7 +11,7 @@ use crate::cli::output::Output;
 use crate::config::Config;
 
 /// Prints warnings about the configuration and about the files that it names. The configuration itself has
-/// already been validated. Fails if the server could not use one of the files.
+/// already been validated. Fails if the server would be unable to use one of the files.
 pub(in crate::cli) fn run(
     place: &GlobalOptions,
     config: &Config,

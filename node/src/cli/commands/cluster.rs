@@ -1,5 +1,5 @@
-//! `sterna cluster`: `init`, `join` and `recover` change the data folder of this machine; the other
-//! subcommands use the admin API.
+//! `sterna cluster`: `init`, `join` and `recover` change the data folder of this machine, and `key` reads
+//! from it. The other subcommands use the admin API.
 
 use anyhow::Context;
 use hyper::Method;

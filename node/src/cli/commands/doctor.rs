@@ -141,8 +141,8 @@ impl ApiCommands {
         self.say_lines(&findings, true)
     }
 
-    /// Accepts the finding `id`. Looks for it in the last stored run first, and runs the checks if it is not
-    /// there.
+    /// Accepts the finding `id`, so that it no longer counts as a problem. Looks for the finding in the last
+    /// stored run first. If that run does not contain it, runs the checks now.
     async fn accept(
         &self,
         config: &Config,

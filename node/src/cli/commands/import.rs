@@ -44,7 +44,7 @@ impl ImportBatch {
         Ok(())
     }
 
-    /// Returns whether one more line could exceed the size limit of a request.
+    /// Returns whether one more account could make the request exceed its limit of accounts or of octets.
     fn is_full(&self) -> bool {
         self.accounts.len() == ACCOUNTS_BATCH || self.octets > limits::ADMIN_REQUEST_OCTETS / 2
     }

@@ -19,9 +19,9 @@ use crate::mail_sources::hmailserver::backup::Backup;
 use crate::mail_sources::hmailserver::{Entries, public_rights, source_folders};
 
 impl ApiCommands {
-    /// Creates the shared mailbox and sets the rights of its folders. This runs before the mail is copied,
-    /// because a folder without rights of its own inherits those of its parent. `domains` lists all domains
-    /// in the backup. Returns warnings for the administrator.
+    /// Creates the shared mailbox and sets the rights of its folders. A folder without rights of its own
+    /// inherits those of its parent, which may give access to more users. The rights are therefore set before
+    /// the mail is copied. `domains` lists all domains in the backup. Returns warnings for the administrator.
     pub(super) async fn share_public_folders(
         &self,
         backup: &Backup,
@@ -97,8 +97,8 @@ impl ApiCommands {
 /// Returns the entries to set in a folder's access control list (ACL), in order.
 ///
 /// When a folder's ACL is first changed, the server starts from a copy of the parent's ACL. That copy
-/// includes `inherited`, the entries that the import has set on the parent. The result removes those entries
-/// unless they are also in `wanted`. Entries that do not come from the import stay in the ACL.
+/// includes `inherited`, the entries that the import has set on the parent. The returned changes remove the
+/// inherited entries that are not in `wanted`. Entries that do not come from the import stay in the ACL.
 fn changes(
     stored: Option<&Entries>,
     inherited: Option<&Entries>,

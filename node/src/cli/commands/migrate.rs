@@ -1,4 +1,5 @@
-//! `sterna migrate`: runs in this process with both configurations, without the admin API.
+//! `sterna migrate`: runs in this process, without the admin API. It uses the configurations of both the old
+//! and the new installation.
 
 use std::time::Instant;
 

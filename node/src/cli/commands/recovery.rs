@@ -1,5 +1,5 @@
-//! `sterna cluster recover` and `sterna region promote`: this node continues as the whole cluster. Both change the data
-//! folder while the server is stopped.
+//! `sterna cluster recover` and `sterna region promote`. Both commands make this node the only node of its
+//! cluster. They change the data folder while the server is stopped.
 
 use anyhow::{Context, bail};
 use serde_json::json;

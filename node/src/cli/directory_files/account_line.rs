@@ -30,7 +30,7 @@ pub(super) fn split_password(text: &str) -> (Option<String>, Option<Secret<Strin
     }
 }
 
-/// Parses an address, or a login name without its domain.
+/// Parses an address. If `text` is a login name without a domain, appends `domain` first.
 pub(super) fn complete(text: &str, domain: Option<&DomainName>) -> Result<TypedAddress, String> {
     let whole = match domain {
         Some(domain) if !text.contains('@') => format!("{text}@{domain}"),

@@ -13,7 +13,7 @@ use super::{quota, utf8::Utf8Reader};
 use crate::http::types::{ImportedAccountView, TypedAddress};
 use crate::limits;
 
-/// Names of the columns of a table.
+/// For each column of a table, the names that are accepted in the header.
 const COLUMNS: &[&[&str]] = &[
     &["address", "email", "emailaddress", "mail", "username", "user", "login", "account"],
     &["name", "displayname", "fullname"],

@@ -10,7 +10,7 @@ use super::table::Table;
 use super::utf8::read_text;
 use crate::http::types::{AliasView, TypedAddress};
 
-/// Names of the columns of a table.
+/// For each column of a table, the names that are accepted in the header.
 const COLUMNS: &[&[&str]] = &[
     &["address", "alias", "source", "email"],
     &["targets", "target", "goto", "destination", "forwarding", "destinations"],

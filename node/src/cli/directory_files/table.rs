@@ -1,4 +1,5 @@
-//! Tables as spreadsheets save them: with commas, semicolons or tabs, and possibly titles above the header.
+//! Reads tables that were saved by a spreadsheet program. Commas, semicolons or tabs separate the values, and
+//! there may be title lines above the header.
 
 use std::io::Read;
 

@@ -1,4 +1,4 @@
-//! Reads the current directory of domains and accounts from a running server, through the API.
+//! Reads the current state of the domains and accounts from a running server, through the API.
 
 use std::collections::BTreeSet;
 

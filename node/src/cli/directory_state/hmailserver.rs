@@ -1,6 +1,6 @@
 //! Adds the domains, accounts, aliases and lists in a backup of hMailServer to the directory. Values from the
-//! backup replace the values that an earlier import has set. Nothing is deleted, and no existing password is
-//! changed.
+//! backup replace existing values, such as those of an earlier import. Nothing is deleted, and no existing
+//! password is changed.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -76,7 +76,7 @@ impl Merge {
             }
         }
         // A group needs an owner, but distribution lists in hMailServer have none. Use an administrator in
-        // the domain, else its first account, else its postmaster.
+        // the domain, else the domain's first account, else the domain's postmaster.
         let owner =
             domain.accounts.iter().find(|account| account.is_administrator).or(domain.accounts.first());
         let owner = owner.map_or_else(|| format!("postmaster@{name}"), |account| account.address.clone());
