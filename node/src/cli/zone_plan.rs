@@ -64,8 +64,8 @@ fn competes(kind: RecordKind, wanted: &str, other: &str) -> bool {
         || (version(wanted) == "v=dkim1" && is_key())
 }
 
-/// Returns whether `other` is an earlier form of the wanted record, written by Sterna. Records for DMARC and
-/// TLS reports always give `false`, because administrators edit the policy and addresses in these records.
+/// Returns whether `other` is an earlier form of the wanted record, written by Sterna. Always returns `false`
+/// for DMARC and TLSRPT records, because administrators edit the policy and addresses in them.
 fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
     match (kind, version(wanted).as_str()) {
         (RecordKind::Service, _) => host(wanted) == host(other),
@@ -74,8 +74,8 @@ fn is_own(kind: RecordKind, wanted: &str, other: &str) -> bool {
         (RecordKind::Text, "v=spf1") => {
             other.ends_with(" -all") && other.split(' ').all(|term| wanted.split(' ').any(|own| own == term))
         }
-        // The record is at the selector of Sterna's DKIM key, so it is enough to check that it has the form
-        // that Sterna writes.
+        // The record's name already contains Sterna's DKIM selector, so it is enough to check that the value
+        // has the form that Sterna writes.
         (RecordKind::Text, "v=dkim1") => {
             ["v=DKIM1; k=rsa; p=", "v=DKIM1; k=ed25519; p="].iter().any(|form| other.starts_with(form))
         }

@@ -58,8 +58,8 @@ impl ClusterFolder {
         self.0.join("authority.pem")
     }
 
-    /// The CA key. It exists from `sterna cluster init` until the first start has stored it in the cluster's
-    /// database.
+    /// The file with the CA key. `sterna cluster init` creates it. At its first start, the node stores the
+    /// key in the cluster's database and deletes the file.
     fn authority_key(&self) -> PathBuf {
         self.0.join("authority.key")
     }

@@ -29,14 +29,15 @@ pub(super) struct Generation {
     bucket: Bucket,
     folders: [ReplicaFolder; 2],
     /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
-    /// Such an empty folder does not count as an old copy. This is safe because the group has recorded the
-    /// identity (incarnation) of the node's earlier folder, and does not let the node vote with a new folder.
+    /// Such a folder is created empty and has no generation yet, but it does not count as an old copy. This
+    /// is safe because the group has recorded the identity (incarnation) of the node's earlier folder, and
+    /// does not let the node vote with a new folder.
     created: Vec<PathBuf>,
     stated: StatedData,
     /// Whether the folders were compared with the bucket since the start.
     is_compared: AtomicBool,
-    /// Whether a comparison after the start has found an old copy. That happens if the bucket was unavailable
-    /// at the start, or if the whole machine was reverted to an earlier state while it ran.
+    /// Whether an old copy was found while the node was already running. That can happen if the bucket was
+    /// unavailable at the start, or if the whole machine was reverted to an earlier state while it ran.
     is_outdated: watch::Sender<bool>,
 }
 
@@ -166,8 +167,8 @@ impl Generation {
     }
 }
 
-/// Raises each lost node's generation in the bucket above any value that the node's folders may hold. This
-/// keeps a lost node from taking part in a group if it starts again.
+/// Raises each lost node's generation in the bucket above any value that the node's folders may hold. If a
+/// lost node starts again, its folders then count as old copies, which keeps it from taking part in a group.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {

@@ -152,9 +152,9 @@ impl ClusterNode {
     /// Waits until both Raft groups are available. On the first node of a new cluster, it creates the groups
     /// first. There is no timeout, so it does not return while a quorum is missing.
     pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
-        // First ask all other nodes whether this node was removed from the cluster. Waiting for a quorum
-        // would not always reveal that, because most of the voters that this node knows may have been removed
-        // too.
+        // First ask all other nodes whether this node was removed from the cluster. This node cannot rely on
+        // learning that from a quorum. If most of the voters that it knows were removed too, it may never
+        // reach a quorum.
         self.caller.introduce(self.identity.node).await;
         if self.peers.has_left(self.identity.node) {
             return Err(self.restart_required().await);
@@ -276,8 +276,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when the Raft group `mail` has lost its quorum. Without a quorum, nothing can be handed over
-    /// to other nodes.
+    /// Resolves when the Raft group `mail` has lost its quorum. A graceful shutdown stops waiting at that
+    /// point, because without a quorum no work can be handed over to other nodes.
     pub async fn quorum_lost(&self) {
         let mut failures = 0;
         while failures < limits::LOST_QUORUM_CHECKS {

@@ -17,7 +17,8 @@ use super::stated_data::StatedData;
 pub struct NodeList {
     /// Addresses of all nodes, including this one.
     pub addresses: BTreeMap<NodeId, NodeAddress>,
-    /// Public key of each node, which never changes. Missing in files of older releases.
+    /// Fingerprint of each node's public key. A node's key never changes. The map is empty if it was loaded
+    /// from a file that an older release wrote.
     pub keys: BTreeMap<NodeId, Fingerprint>,
     /// Removed nodes. This node neither calls them nor accepts their calls.
     pub removed: BTreeSet<NodeId>,
@@ -28,7 +29,7 @@ pub struct NodeList {
 }
 
 /// Reason to reject a node although the cluster's CA signed its certificate. A signature alone is not enough,
-/// because anyone who steals a node's disk can issue certificates.
+/// because an attacker can get the CA key from a node's stolen disk and issue certificates with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exclusion {
     /// The node was removed from the cluster.
@@ -109,8 +110,9 @@ impl NodeTable {
         self.0.members.borrow().clone()
     }
 
-    /// Replaces the nodes with the stored list, and returns whether addresses or removals changed. If a node
-    /// has reported its own address, that address is kept until the node's stored address changes.
+    /// Replaces the table's content with the stored node list. Returns whether the addresses or the set of
+    /// removed nodes changed. If a node has reported a new address for itself, that address stays in use
+    /// until the node's stored address changes.
     pub fn replace(&self, mut members: NodeList) -> bool {
         self.0.moves.lock().retain(|node, moved| match members.addresses.get_mut(node) {
             Some(address) if *address == moved.from => {
@@ -188,7 +190,8 @@ impl NodeTable {
         self.0.members.subscribe()
     }
 
-    /// Returns the address of a node, if it is known or may have joined recently.
+    /// Returns the address of a node. If the node is not in the list, returns the address that it has
+    /// reported, if any. Such a node may have joined recently.
     pub fn address(&self, node: NodeId) -> Option<NodeAddress> {
         let known = self.0.members.borrow().addresses.get(&node).cloned();
         known.or_else(|| self.0.unlisted.lock().get(&node).cloned())

@@ -33,8 +33,9 @@ pub(crate) fn obstacle(group: &Group) -> Option<String> {
     })
 }
 
-/// Waits until the leader has removed this node from the group and added it again, then deletes the old copy.
-/// Does nothing if there is no old copy.
+/// Asks the leader to add this node to the group again in its former role. The leader first removes the
+/// node's old membership. Retries until the node is added, then deletes the old copy. Does nothing if there
+/// is no old copy.
 pub(super) async fn rejoin(group: &Group) {
     let config = group.config();
     if !is_replaced(group) {

@@ -86,7 +86,7 @@ pub(super) fn plan(
     check_not_renamed(current, wanted)?;
     let is_complete = |domain: &DomainName| wanted.domains.contains_key(domain);
     let mut steps = Vec::new();
-    // Deletions come first, because a later step may use the address for something else.
+    // Deletions come first, because a later step may reuse a deleted object's address.
     if removal.addresses {
         let aliases = current.aliases.keys().filter(|address| is_complete(address.domain()));
         delete(Kind::Alias, aliases, &wanted.aliases, &mut steps);

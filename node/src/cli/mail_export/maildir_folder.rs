@@ -70,7 +70,8 @@ impl MaildirFolder {
         Ok(folder)
     }
 
-    /// Returns the path of the file with the lowest UID that could not be exported.
+    /// Returns the path of the retry file. This file holds the UID of the first message that failed to
+    /// export.
     fn retry_path(&self) -> PathBuf {
         self.path.join(format!("sterna-retry-{}", self.uid_validity))
     }
@@ -93,7 +94,8 @@ impl MaildirFolder {
         self.write_uid_list()
     }
 
-    /// Returns the UID of a file that an earlier export wrote.
+    /// Parses the UID from the name of an exported message's file. Returns `None` for other files, and for
+    /// files that were exported under a different UIDVALIDITY.
     fn exported_uid(&self, name: &str) -> Option<u32> {
         let (uid, uid_validity) = name.split('.').nth(1)?.strip_prefix('U')?.split_once('V')?;
         (uid_validity.parse() == Ok(self.uid_validity)).then(|| uid.parse().ok()).flatten()

@@ -26,7 +26,7 @@ const COLUMNS: &[Column] = &[
     ("PROBABLY", |item| cell(item, "address")),
 ];
 
-/// Maildir of messages that were in no mailbox yet, or whose mailbox is not known.
+/// Name of the Maildir for messages that were still queued, and for messages with no known mailbox.
 const WITHOUT_ACCOUNT: &str = "without-account";
 
 /// What was written so far.
@@ -69,7 +69,7 @@ pub(in crate::cli) async fn recover(
             let mut state = state.borrow_mut();
             if let Err(error) = result {
                 state.failed += 1;
-                // A write error is ignored: the failure still shows in the final count.
+                // If the warning cannot be printed, the failure still shows in the final count.
                 let _ = output.warn(format!("not recovered: {error:#}"));
             }
             let _ = output.progress("messages", state.written);

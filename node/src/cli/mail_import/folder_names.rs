@@ -7,7 +7,8 @@ use sterna_storage::mailstore::MailboxName;
 use crate::http::types::MailboxView;
 use crate::mail_sources::source::SourceFolder;
 
-/// Usual names of special-use folders, for sources that do not state the use of their folders.
+/// Usual names of special-use folders. A folder is matched by name if the source does not mark its special
+/// use.
 const USUAL_NAMES: [(&str, &[&str]); 5] = [
     (
         "\\Sent",

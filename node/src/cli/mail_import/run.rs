@@ -190,8 +190,9 @@ impl Import<'_> {
 
     async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
         self.totals.existed += amount.known;
-        // Only the first import subscribes to mailboxes and creates empty mailboxes. A later import must not
-        // bring back a subscription or mailbox that the user has removed.
+        // Only the first import of a folder subscribes to its mailbox, or creates the mailbox when there is
+        // nothing to copy. A later import must not bring back a subscription or mailbox that the user has
+        // removed. An import counts as the first if none of the folder's messages was imported before.
         let is_first = amount.known == 0;
         let new = NewMailboxView {
             name: folder.mailbox.clone(),
@@ -339,8 +340,8 @@ impl Import<'_> {
     }
 }
 
-/// Splits messages into batches. Each batch stays within half of a request's limits on octets and messages.
-/// A single message above that size forms a batch of its own.
+/// Splits messages into batches. Each batch has at most half as many octets, and half as many messages, as
+/// one request allows. A message that alone exceeds this batch size forms a batch of its own.
 fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessage]> {
     std::iter::from_fn(move || {
         let mut octets = 0;

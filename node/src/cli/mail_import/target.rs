@@ -39,8 +39,8 @@ impl<'a> Target<'a> {
         Self { client, path: at_account(account) }
     }
 
-    /// Returns how much mail fits into the account. This is the first request, and it is not retried, so that
-    /// a wrong address or token is reported at once.
+    /// Returns how much mail fits into the account. This is the first request of an import. It is not
+    /// retried, so that a wrong address or token is reported at once.
     pub(super) async fn limits(&self) -> anyhow::Result<ImportTargetView> {
         Ok(ImportTargetView::deserialize(self.client.get(&format!("{}/import", self.path)).await?)?)
     }

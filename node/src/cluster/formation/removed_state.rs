@@ -39,7 +39,8 @@ fn set_aside(data: &Path, identity: Identity) -> anyhow::Result<PathBuf> {
     let aside = data.join(format!("removed-{}-{}", identity.cluster, identity.node));
     let moved = || {
         durable_fs::create_folder(&aside)?;
-        // The folder `cluster` is moved last, because it records that the node was removed.
+        // The folder `cluster` is moved last, because it records that the node was removed. After an
+        // interruption, the next run needs that record in order to finish the move.
         for name in [GROUPS, "cluster"] {
             match fs::rename(data.join(name), aside.join(name)) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -104,8 +104,8 @@ impl FormationServer {
         let (status, octets) = match answered {
             Ok(octets) => (StatusCode::OK, octets),
             Err((status, reason)) => {
-                // A conflict is not logged. It is normal while the cluster is being created, and the other
-                // node asks again.
+                // Status 409 (Conflict) is not logged. It is normal while the cluster is being created, and
+                // the other node retries.
                 if status != StatusCode::CONFLICT
                     && let Some(untold) = self.refusals.allow(Instant::now())
                 {

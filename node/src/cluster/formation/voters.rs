@@ -71,8 +71,8 @@ impl Facts<'_> {
     }
 
     /// Returns whether `node` can be demoted safely. A majority of the other voters must answer, and the
-    /// voters that answer must include a majority of `cluster.voters`. Otherwise a mistyped list could demote
-    /// all voters.
+    /// voters that answer must include a majority of `cluster.voters`. Without this check, a typo in
+    /// `cluster.voters` could cause all voters to be demoted.
     fn can_spare(&self, node: NodeId) -> bool {
         let others = self.members.iter().filter(|member| member.is_voter && member.node != node);
         let others = others.map(|member| member.node).collect::<Vec<_>>();
@@ -103,7 +103,7 @@ pub(in crate::cluster) struct Voters {
 }
 
 impl Voters {
-    /// Returns the node list if a change may be due. Does not call any other node.
+    /// Returns the node list if a group's members may need to change. Does not call any other node.
     pub(in crate::cluster) fn unsettled(&self) -> Option<Arc<NodeList>> {
         let nodes = self.peers.current();
         (nodes.is_complete && !self.is_settled(&nodes)).then_some(nodes)

@@ -67,9 +67,9 @@ fn create_cluster(
     Ok(credentials)
 }
 
-/// Returns the CA key and the node certificate if this is the first node and the cluster's records are not
-/// in the database yet. Fails if a CA key exists but belongs to another CA, or if this is not the first
-/// node. Such a key is left over from an interrupted `init`.
+/// Returns the CA key and the node certificate if this is the first node and the cluster's records are not in
+/// the database yet. Fails if the folder contains a CA key that is left over from an interrupted `init`. A
+/// key counts as left over if it does not match the CA certificate, or if this is not the first node.
 pub(in crate::cluster) fn bootstrap_secrets(
     folder: &ClusterFolder,
 ) -> anyhow::Result<Option<(Secret<Vec<u8>>, NodeCertificate)>> {

@@ -88,7 +88,8 @@ impl Candidate {
         Ok(credentials)
     }
 
-    /// Deletes the key after the cluster has rejected it, so that the next attempt uses a new key.
+    /// Deletes the node's key after the cluster has rejected the join request, so that the next attempt uses
+    /// a new key.
     pub(in crate::cluster) fn forget(self) -> io::Result<()> {
         self.folder.delete_joining_key()
     }
