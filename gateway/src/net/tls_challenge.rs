@@ -1,5 +1,5 @@
-//! Challenges of a certificate authority in TLS handshakes (TLS-ALPN-01, RFC 8737): a client that offers the
-//! protocol `acme-tls/1` gets a certificate that answers its challenge, and nothing else.
+//! Answers ACME challenges in TLS handshakes (TLS-ALPN-01, RFC 8737). A certificate authority that offers the
+//! protocol `acme-tls/1` gets the challenge certificate, and the connection is then closed.
 
 use std::fmt::Debug;
 use std::io;

@@ -18,9 +18,9 @@ pub(super) struct AttemptResults {
     pub(super) host_has_ipv4: bool,
     /// Whether this machine has no IPv4 network.
     pub(super) is_without_ipv4: bool,
-    /// The last 5xx greeting. Such a greeting means that the other server accepts no mail from this one.
+    /// The last 5xx greeting. Such a greeting means that the remote server accepts no mail from this server.
     rejected_greeting: Option<RecipientFailure>,
-    /// Why the last host cannot provide the TLS that the message's sender requires.
+    /// The failure from the most recent host that could not provide the TLS that the sender requires.
     unprotected: Option<RecipientFailure>,
     /// Whether the hosts come from the configuration. If such hosts reject the connection, the mail waits
     /// until the configuration is corrected.

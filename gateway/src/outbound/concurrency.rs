@@ -2,7 +2,7 @@
 //! turn.
 //!
 //! All destinations share a fixed number of places for waiting deliveries. A destination gets another place
-//! only while the free places outnumber its own. Each additional slow destination therefore gets
+//! only while more places are free than it already holds. Each additional slow destination therefore gets
 //! fewer places, and some places are left for other destinations. A delivery that gets no place returns to
 //! the queue, and is retried when its destination is likely to have capacity.
 

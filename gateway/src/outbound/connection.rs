@@ -149,8 +149,8 @@ pub(super) struct ClientConnection {
     input: BytesMut,
     pub(super) address: SocketAddr,
     pub(super) route_id: usize,
-    /// The source address that was tried first. The connection is reused only for senders with the same first
-    /// source address.
+    /// The source address that was tried first; the choice depends on the sender. The connection is reused
+    /// only for senders that would also try this address first.
     pub(super) first_source: Option<IpAddr>,
     /// Whether TLS is active.
     pub(super) is_secured: bool,
@@ -270,8 +270,8 @@ impl ClientConnection {
     }
 
     /// Sends one message. Calls `may_end` before the final dot, because the dot passes responsibility for the
-    /// message to the other server. The limit `time` applies only up to the dot. After the dot, only the
-    /// reply timeout applies, because giving up early could cause the message to be sent twice.
+    /// message to the other server. The time limit in `time` applies only up to the dot. After the dot, only
+    /// the reply timeout applies, because giving up early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
         request: OutgoingTransaction,

@@ -20,7 +20,8 @@ use crate::smtp::codec::parameter::SenderTls;
 pub(super) struct Connector {
     /// This server's name in EHLO.
     pub(super) helo_name: String,
-    /// How long every delivery waits for a slow host. After this time, only one delivery keeps waiting.
+    /// How long a delivery waits for a new connection to become ready. Only one delivery per address may wait
+    /// longer.
     pub(super) greeting_timeout: Duration,
     pub(super) hosts: HostStatus,
 }

@@ -87,8 +87,8 @@ impl Content {
             }
         };
         let convert = async |octets: Bytes| {
-            // The body is already ASCII, so only an address can need SMTPUTF8. Converting the message would
-            // break the DKIM signature needlessly.
+            // The octets may already be ASCII, for example if only an envelope address needs SMTPUTF8.
+            // Converting them would break the DKIM signature needlessly.
             if octets.is_ascii() {
                 return Ok(octets);
             }

@@ -182,7 +182,8 @@ impl DaneRoutes {
 
     /// Returns the host's TLSA base domain and the TLSA records found there.
     async fn records(&self, host: &RouteHost) -> Result<(String, TlsaAnswer), LookupError> {
-        // Servers of unsigned zones may fail on queries for TLSA, so the addresses are looked up first (§2.2.2).
+        // Name servers of unsigned zones may fail on TLSA queries. The address lookup therefore comes first,
+        // and shows whether the zone is signed (RFC 7672 §2.2.2).
         let kind = match host.addresses.iter().any(|address| address.is_ipv4()) {
             true => RecordType::A,
             false => RecordType::AAAA,

@@ -131,7 +131,7 @@ impl<'r> DestinationAttempt<'r> {
             Ok(route) => self.try_all(&route).await,
             Err(error) => self.results.fail_pending(&error.into()),
         }
-        // If a server has accepted some recipients, their results must be returned.
+        // If a server has accepted some recipients, return the results even if the claim is unconfirmed.
         if self.is_abandoned && !self.results.has_relayed() {
             return DeliveryResult::ClaimUnconfirmed;
         }
@@ -150,8 +150,9 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Tries a limited number of a host's addresses, which leaves time for other hosts. Addresses at which
-    /// recent attempts left recipients undelivered go last, so that every address is tried eventually.
+    /// Tries a limited number of a host's addresses, which leaves time for other hosts. An address goes last
+    /// if recent attempts at it left recipients undelivered. Later attempts therefore reach the other
+    /// addresses too.
     async fn try_host(&mut self, host: &RouteHost) -> Next {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();
@@ -205,8 +206,8 @@ impl<'r> DestinationAttempt<'r> {
         sent.unwrap_or_else(|broken| self.connection_failed(&broken, address, &label))
     }
 
-    /// Counts a connection for the TLS report to the domain. Connections that deliver reports are not counted
-    /// (RFC 8460 §3).
+    /// Counts a connection for the TLS report to the domain. Connections that themselves deliver a report are
+    /// not counted (RFC 8460 §3).
     fn observe(&self, host: &str, connected: &Result<ClientConnection, ConnectionError>) {
         if let Some(observer) = self.servers.observer.get()
             && let Destination::Domain(MailDomain::Name(domain)) = &self.job.destination

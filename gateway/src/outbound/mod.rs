@@ -5,8 +5,8 @@
 //! destination, with `attempt_results` and `server_transaction`), `route` (finds the destination's hosts
 //! according to `route_rules`), `connector` (opens connections), `host_status` (what is known about hosts),
 //! `connection` (one SMTP connection), `stream` (plaintext or TLS), `provider` (limits of large receivers),
-//! `bulk` (mail that waits for other mail). `strict_sender` tests a connection without sending mail.
-//! `own_tlsa` compares this installation's TLSA records with its certificate.
+//! `bulk` (lower priority for bulk mail). `strict_sender` tests a connection without sending mail. `own_tlsa`
+//! compares this installation's TLSA records with its certificate.
 
 mod attempt_results;
 mod bulk;

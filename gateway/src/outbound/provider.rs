@@ -1,6 +1,6 @@
 //! Slows down deliveries to providers that ask for less mail, and slowly raises the rate again while they
-//! accept mail. A provider is identified by the names of its mail hosts, since many domains share these
-//! hosts.
+//! accept mail. A provider is identified by the names of its mail hosts, not by the recipient domain, since
+//! many domains share these hosts.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use crate::smtp::codec::PeerReply;
 /// refusal from a provider rebuilds it.
 pub(super) struct Providers {
     limited: Mutex<HashMap<String, Provider>>,
-    /// Number of parallel deliveries that a provider gets while it is not being limited.
+    /// Number of parallel deliveries to a provider that has not asked for less mail.
     connections: usize,
     rules: Vec<ReplyRule>,
 }

@@ -26,7 +26,7 @@ pub struct DeliveryRequest {
     /// When an administrator asked for this attempt. Hosts that failed before that time are tried even if
     /// they are in backoff.
     pub retry_requested: Option<Instant>,
-    /// Whether the message is known to be bulk mail, which waits for other mail.
+    /// Whether the message is known to be bulk mail, which has a lower priority than other mail.
     pub is_bulk: bool,
 }
 

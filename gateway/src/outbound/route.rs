@@ -106,7 +106,8 @@ impl Router {
         let (MailHosts { targets, is_complete }, port) = match (&rule.config.relay, destination) {
             (_, Destination::MailboxServer { host, port, .. }) => {
                 // A 5xx greeting is a permanent failure only on a complete route. Mark this route as
-                // incomplete, because an operator may still correct the server.
+                // incomplete so that the mail is retried, because an operator may still fix the mailbox
+                // server.
                 let hosts = MailHosts { is_complete: false, ..all(self.resolver.host(host).await?) };
                 (hosts, *port)
             }

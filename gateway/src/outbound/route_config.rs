@@ -35,8 +35,8 @@ pub struct RouteConfig {
 pub struct SourceAddress {
     /// The address. A node that does not have this address uses the route's next source address.
     pub address: IpAddr,
-    /// Name to send in EHLO, which should match the PTR record of the address. With `None`, the route's name
-    /// is sent.
+    /// Name to send in EHLO, which should match the PTR record of the address. With `None`,
+    /// [`RouteConfig::helo_name`] applies.
     pub helo_name: Option<DomainName>,
 }
 

@@ -68,7 +68,8 @@ impl RouteRule {
         Ok(Self { id, config, tls, login, required_by: None })
     }
 
-    /// Returns the rule for destinations that require TLS by a policy. `tls` must verify certificates.
+    /// Returns the rule for destinations with an MTA-STS policy that requires TLS. `tls` must verify
+    /// certificates.
     pub(super) fn with_required_tls(&self, tls: Arc<rustls::ClientConfig>) -> Self {
         self.requiring(tls, REQUIRED_TLS_IDS, TlsRequirement::MtaSts)
     }
@@ -95,8 +96,8 @@ impl RouteRule {
     }
 
     /// Returns the addresses to connect from, in the order to try them. If there are none, the operating
-    /// system chooses. A sender always begins with the same address, since greylisting expects the retry from
-    /// the address of the first attempt.
+    /// system chooses. For a given sender the order is always the same, since greylisting expects a retry to
+    /// come from the same address as the first attempt.
     pub(super) fn sources_for(
         &self,
         address: SocketAddr,
@@ -122,8 +123,8 @@ impl RouteRule {
         interleave(first, second)
     }
 
-    /// Returns whether the configuration names a relay host or requires a verified certificate. A 5xx reply
-    /// to the connection then indicates a configuration error, so mail must wait until it is corrected.
+    /// Returns whether the configuration names a relay host or requires a verified certificate. A 5xx
+    /// greeting then indicates a configuration error, so mail must wait until the error is corrected.
     pub(super) fn is_configured_host(&self) -> bool {
         self.config.relay.is_some() || (self.config.tls.verifies_hosts() && self.required_by.is_none())
     }

@@ -52,8 +52,8 @@ impl Outbound {
         Self::with_times(resolver, config, limits::OUTBOUND_IDLE, limits::OUTBOUND_GREETING_TIMEOUT)
     }
 
-    // `idle` is how long unused connections are kept. `greeting_timeout` is how long every delivery waits for
-    // a slow host.
+    // `idle` is how long unused connections are kept. For `greeting_timeout`, see the field of that name in
+    // `Connector`.
     pub(super) fn with_times(
         resolver: Resolver,
         config: OutboundConfig,
@@ -169,8 +169,8 @@ impl Outbound {
                 return DeliveryResult::Busy { retry_after, reason: Some(reason) };
             }
         };
-        // Ignore the domain's TLS policies for reports, which must arrive even if TLS fails (RFC 8460 §3),
-        // and for mail with `TLS-Required: No` (RFC 8689 §4.2.2).
+        // The domain's TLS policies do not apply to DMARC and TLS reports, which must arrive even if TLS
+        // fails (RFC 8460 §3). Nor do they apply to mail with `TLS-Required: No` (RFC 8689 §4.2.2).
         if reports::is_report_sender(&job.request.sender) || job.request.sender_tls == SenderTls::Optional {
             return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), job).run(route).await;
         }

@@ -269,8 +269,8 @@ async fn refusal_by_every_host_is_permanent() {
     let (outbound, _zone) = outbound(port, &records).await;
     server(at(2, port), Answers { greeting: Some("554 no SMTP service here"), ..Answers::default() }).await;
     assert_eq!(run(&outbound, &["b@y.test", "c@y.test"]).await, ["5.3.2", "5.3.2"]);
-    // Nothing listens at the second host, or that host is busy. The failure is temporary, because the host
-    // may accept the mail later.
+    // At first nothing listens at the second host, and later that host is busy. In both cases the failure is
+    // temporary, because the second host may still accept the mail.
     assert!(run(&outbound, &["b@x.test"]).await[0].starts_with('4'));
     assert!(run(&outbound, &["b@x.test"]).await[0].starts_with('4'), "the host is known to be unavailable");
     let (outbound, _zone) = self::outbound(port, &records).await;

@@ -1,5 +1,6 @@
-//! Limits the time of a delivery. A delivery is slow if it takes longer than nearly all others. Slow
-//! deliveries may use at most half of the connections, so that slow servers cannot delay other mail.
+//! Limits the time of a delivery. A delivery counts as slow after a fixed time, within which nearly all
+//! deliveries finish. Slow deliveries may use at most half of the connections, so that slow servers cannot
+//! delay other mail.
 
 use std::time::Duration;
 

@@ -72,9 +72,9 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
 #[derive(Debug)]
 struct AnyCertificate {
     provider: Arc<CryptoProvider>,
-    // Whether the handshake signature is verified. It is off for opportunistic TLS, because rustls cannot
-    // read certificates of X.509 version 1 or with RSA keys below 2,048 bits. The handshake would fail, and
-    // the mail would be sent in plaintext.
+    // Whether the handshake signature is verified. The check is off for opportunistic TLS, because rustls
+    // cannot read certificates of X.509 version 1 or with RSA keys below 2,048 bits. With such a certificate
+    // the check would fail the handshake, and the mail would be sent in plaintext.
     checks_signature: bool,
 }
 

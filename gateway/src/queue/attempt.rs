@@ -71,8 +71,8 @@ impl Worker {
         self.end_attempt(&claim, envelope, &servers).await;
     }
 
-    /// Returns the time at which an administrator asked for a retry, if any. A retry was requested if the
-    /// entry is due earlier than all of its pending recipients.
+    /// Returns the time at which an administrator asked for a retry, if any. Such a request makes the entry
+    /// due early, so it is recognized by a due time before the `next_attempt` of every pending recipient.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -266,8 +266,8 @@ impl Worker {
                     tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
                     self.commit_end(claim, &reported, next, None).await
                 }
-                // While no DSN can be created, save the state without setting `reported`. A node that takes
-                // over then does not send the message again, but still sends the DSN.
+                // As long as the DSN cannot be created, save the state without setting `reported`. If another
+                // node takes over, it does not send the message again, but still sends the DSN.
                 Err(error) if self.save_progress(claim, &envelope).await => Err(error),
                 Err(_) => return,
             };

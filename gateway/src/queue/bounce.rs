@@ -26,8 +26,8 @@ use crate::trace::steps;
 const FORWARD_FAILED: &str = "the address forwards its mail, and forwarding failed";
 
 /// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
-/// of the message. The result is empty for the null sender. No failure is reported for a message that a
-/// backup region has held.
+/// of the message. The result is empty for the null sender. No failure is reported if [`Envelope::was_held`]
+/// is set, for example because a backup region has held the message.
 pub(super) fn due_reports(
     envelope: &Envelope,
     schedule: &RetrySchedule,
@@ -76,9 +76,9 @@ impl Worker {
     /// exist. The caller passes no `body` if the stored body is unreadable; the DSN then contains only the
     /// message's added header.
     ///
-    /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` decides from
-    /// the length of its input whether to return only the header, so `HEADER_OCTETS` must be at least
-    /// `DSN_RETURN_OCTETS`.
+    /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` returns only
+    /// the header if its input is longer than `DSN_RETURN_OCTETS`. `HEADER_OCTETS` must be at least that
+    /// large, or a truncated message would be returned as if it were complete.
     pub(super) async fn stage_report(
         &self,
         id: QueueId,

@@ -202,8 +202,9 @@ impl Worker {
         let parts = &self.inner.parts;
         let mut seen = HashSet::new();
         if !group.is_list {
-            // A member may already be a recipient through another address, and be on hold. That member still
-            // gets the message, unless the message is junk for the group too.
+            // The envelope may already contain a member as the target of another address, with that delivery
+            // on hold as junk. The member still gets the message through this group, unless the message is
+            // junk for the group too.
             let is_junk = envelope.is_junk(group.domain);
             let served = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
             seen.extend(served.map(identity));
@@ -267,7 +268,8 @@ impl Worker {
         Ok(Some(MemberEntry { entry, envelope: request.envelope, follow_ups }))
     }
 
-    /// Adds the entries, and saves the progress of the original entry, which holds a reference to the body.
+    /// Queues the member entries and saves the progress of the original entry, in one transaction. The
+    /// original entry holds a reference to the body.
     async fn commit_entries(
         &self,
         claim: &Claim,

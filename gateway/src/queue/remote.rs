@@ -104,8 +104,8 @@ impl Worker {
             }
             requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
         }
-        // Release the slot and the loaded message, because deliveries may be slow. They read the body piece
-        // by piece.
+        // Release the slot and the loaded message, because deliveries may be slow. The deliveries do not need
+        // the loaded message: they stream the body from storage.
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)
@@ -208,7 +208,7 @@ impl Worker {
                 original: recipient.original.clone(),
             }
         };
-        // This field lets the forwarding address detect a loop if the message comes back.
+        // The Delivered-To field reveals a loop if the message comes back to the forwarding address.
         let content = match &group.forwarded_by {
             Some(address) => content.with_field(&format!("Delivered-To: {address}\r\n")),
             None => content,

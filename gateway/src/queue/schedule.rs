@@ -44,8 +44,8 @@ impl RetrySchedule {
         }
     }
 
-    /// Returns the schedule for DMARC and TLS reports to other domains. These reports expire early, because
-    /// the next report follows a day later and many report addresses are dead.
+    /// Returns the schedule for DMARC and TLS reports to other domains. These reports expire sooner than
+    /// other mail, because the next report follows a day later and many report addresses are dead.
     pub fn for_reports(&self) -> Self {
         Self { give_up_after: self.give_up_after.min(limits::REPORT_LIFETIME), ..self.clone() }
     }

@@ -84,8 +84,8 @@ pub struct WorkerParts {
     pub budget: MemoryBudget,
     /// Runs the Sieve scripts of group members.
     pub filter: MailFilter,
-    /// Base URL of the links by which members leave mailing lists. If it is `None`, members write to the
-    /// list's owners instead.
+    /// Base URL of the unsubscribe links of mailing lists. If it is `None`, members write to the list's
+    /// owners instead.
     pub unsubscribe_url: Option<String>,
 }
 

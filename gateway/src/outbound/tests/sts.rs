@@ -17,8 +17,8 @@ fn certificate(host: &str) -> (ServerTls, VerifiedTls) {
 
 fn certificate_for(hosts: &[&str]) -> (ServerTls, VerifiedTls) {
     let names: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
-    // Give each certificate its own common name. With equal names, an unknown certificate would be rejected
-    // as forged and not as unknown.
+    // Give each certificate its own common name. With equal names, the client would reject an untrusted
+    // certificate for a bad signature instead of an unknown issuer.
     let mut parameters = rcgen::CertificateParams::new(names).expect("names");
     parameters.distinguished_name.push(rcgen::DnType::CommonName, hosts[0]);
     let key = rcgen::KeyPair::generate().expect("a key");
@@ -65,7 +65,7 @@ async fn enforced_policy_requires_verified_tls() {
         assert!(status[0].starts_with("4."), "{recipient}: {status:?}");
     }
     assert_eq!((count(&forged, "MAIL"), count(&bare, "MAIL")), (0, 0));
-    // This domain uses the same host, but has no policy.
+    // `free.test` uses the same host as `plain.test`, but has no policy.
     assert_eq!(run(&outbound, &["b@free.test"]).await, ["bare.test"]);
 }
 
