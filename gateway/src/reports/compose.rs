@@ -165,7 +165,7 @@ pub(super) fn tls(context: &ReportContext<'_>, rows: Vec<(ObservedConnection, u6
             continue;
         };
         policy.summary.total_failure = policy.summary.total_failure.saturating_add(count);
-        // Unknown names become `other`.
+        // An unknown result type becomes `other`.
         let result_type = serde_json::from_value(failure.into()).unwrap_or_default();
         policy.failure_details.push(tlsrpt::FailureDetails {
             result_type,

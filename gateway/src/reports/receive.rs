@@ -35,7 +35,7 @@ pub async fn receive(database: &Database, domain: DomainId, message: Bytes) -> R
         Report::Dmarc(report, id) => (ReportKind::Dmarc, &report.reporter, id, report.encode()),
         Report::Tls(report, id) => (ReportKind::Tls, &report.reporter, id, report.encode()),
     };
-    // The labels are part of stored keys: do not rename them.
+    // The string literals passed to `OperationId::derived` are part of stored keys, so they must not change.
     let counter = OperationId::derived(&[b"reports for domain", &domain.0.to_be_bytes()]);
     let octets = content.len().max(REPORT_LEAST_OCTETS) as i64;
     let totals = SharedCounters::new(database.clone()).add(&[(counter, octets)]).await?;

@@ -43,7 +43,8 @@ impl ActiveScripts {
     }
 }
 
-/// A run of all scripts for one recipient. The run may be repeated without the scripts that have failed.
+/// A run of all scripts for one recipient. If a script fails, the chain may run again and leave that script
+/// out.
 pub(super) struct ScriptChain {
     scripts: Vec<std::result::Result<Script, ScriptError>>,
     answers: Answers,

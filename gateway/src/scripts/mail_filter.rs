@@ -157,9 +157,9 @@ impl MailFilter {
         self.deliverer.trace().record(step.of(id));
     }
 
-    /// Refuses the message if all recipients reject it. If only some reject it, a confirmed sender gets a
-    /// DSN. An unconfirmed sender may be forged and gets no DSN. The message then goes to the Junk folder of
-    /// each recipient that rejected it.
+    /// Refuses the message if all recipients reject it. If only some reject it, the sender gets a DSN,
+    /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender may be
+    /// forged, so the message goes to the Junk folder of each rejecting recipient instead.
     async fn reject(
         &self,
         envelope: &mut Envelope,
@@ -232,9 +232,9 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
     Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
 }
 
-/// Adds the recipients in `new` that do not receive the message yet. `from` is the position of the recipient
-/// that forwards the message to them. If the envelope already has one of them on hold as junk, the new
-/// recipient replaces the held one.
+/// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from` is
+/// the position of the recipient that forwards the message to them. A listed recipient that is on hold
+/// because the message is junk (`forwarding::is_held`) is replaced by the new one.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     let mut recipients = Vec::new();
     for recipient in new {
@@ -263,8 +263,8 @@ fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     }
 }
 
-/// Adds a `Filing` to the envelope. Skips it if it changes nothing, or if the envelope would become too long
-/// for its queue entry.
+/// Adds a `Filing` to the envelope. Skips the filing if it is the same as delivery without a script, or if
+/// the envelope would become too long for its queue entry.
 fn add_filing(envelope: &mut Envelope, filing: Filing) {
     let is_usual = matches!(&filing.copies[..], [only] if only.mailbox.is_none() && only.flags.is_empty() && only.edits == 0);
     let octets = |filing: &Filing| {

@@ -1,4 +1,4 @@
-//! Turns the actions of scripts into copies and further recipients.
+//! Turns the actions of scripts into copies to file in mailboxes and recipients to forward to.
 
 use sterna_storage::directory::{Account, Directory, Resolution};
 use sterna_storage::mailstore::{MailStore, Mailbox, MailboxName};
@@ -21,8 +21,8 @@ pub(super) struct Decision {
     pub(super) filing: Filing,
     pub(super) forwards: Vec<Recipient>,
     pub(super) rejection: Option<String>,
-    /// Steps for the message trace. Each records how the message's check results changed a redirect: junk was
-    /// not forwarded, or an extra copy was kept.
+    /// Steps for the message trace. Each step records either that a redirect was skipped because the message
+    /// is junk, or that a local copy was kept because the forwarded message would fail DMARC.
     pub(super) steps: Vec<StepBuilder>,
     /// Whether a redirect leads to another system.
     is_forwarded_elsewhere: bool,
@@ -39,8 +39,8 @@ pub(super) struct Plan<'a> {
 }
 
 impl Plan<'_> {
-    /// Turns the actions into copies and further recipients. The inner error contains an action that cannot
-    /// be carried out, and the reason.
+    /// Turns the actions into copies to file and recipients to forward to. The inner error contains an action
+    /// that cannot be carried out, and the reason.
     pub(super) async fn decide(
         &self,
         outcome: &Outcome,

@@ -1,10 +1,11 @@
 //! Return paths of forwarded mail (SRS, the Sender Rewriting Scheme). With such a path, the next server
-//! checks SPF for the forwarding domain. A report sent to the path goes to the original sender.
+//! checks SPF for the forwarding domain. A DSN that is sent to the path goes to the original sender.
 //!
 //! `SRS0=HASH=DAY=example.net=bob@forwarder.example` stands for `bob@example.net`. If the sender is already
-//! an SRS address of another forwarder, the new path is an `SRS1` address. It contains that forwarder's
-//! domain and the data of the sender's local part. Only addresses with a valid hash are accepted, and only
-//! for [`RETURN_PATH_DAYS`] days.
+//! an SRS address of another forwarder, the new path is an `SRS1` address. It contains the first forwarder's
+//! domain and the local part that the first forwarder created, without the `SRS0` prefix. Only addresses with
+//! a valid hash are accepted. An `SRS0` address expires after [`RETURN_PATH_DAYS`] days; an `SRS1` address
+//! does not expire.
 //!
 //! Many servers refuse local parts over 64 octets. A longer local part is replaced by `SRS2=TOKEN`, and the
 //! sender is stored under that token.
@@ -40,7 +41,8 @@ pub struct ReturnPaths<'a> {
 pub enum ReturnPath {
     /// An address that contains the sender.
     Complete(SmtpAddress),
-    /// An address with a token. The sender must be stored under the id for [`RETURN_PATH_DAYS`].
+    /// An address with a token. The caller must store the sender under this id, and keep it for
+    /// [`RETURN_PATH_DAYS`] days.
     Stored(SmtpAddress, OperationId),
 }
 
@@ -87,7 +89,7 @@ async fn store_sender(database: &Database, id: OperationId, sender: String) -> R
 }
 
 /// Returns the id under which the sender for `SRS2=TOKEN` is stored; `None` for any other local part. The
-/// label is part of stored ids: do not rename it.
+/// literal `b"return path"` is part of stored ids, so it must not change.
 pub fn stored_sender(local_part: &str) -> Option<OperationId> {
     let (mark, token) = local_part.split_once('=')?;
     let token = token.to_ascii_lowercase();

@@ -1,6 +1,6 @@
-//! Writes the search index of mailboxes that have enough new messages. Only one node of a cluster indexes at
-//! a time. Two nodes indexing at once would merely duplicate the work. Deliveries never wait for the indexer.
-//! The indexer pauses after each batch for as long as the batch took.
+//! Writes the search index of mailboxes that have enough new messages. A lease lets only one node of a
+//! cluster index at a time. If two nodes did index at once, they would only duplicate the work. Deliveries
+//! never wait for the indexer. The indexer pauses after each batch for as long as the batch took.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -135,7 +135,7 @@ impl Indexer {
     }
 
     /// Brings a mailbox's index up to date. Returns the UIDNEXT that the mailbox had at the start. If
-    /// `reason` is `ExpungedText`, reads all parts to remove the text of expunged messages.
+    /// `reason` is `ExpungedText`, also reads all index parts to remove the text of expunged messages.
     pub async fn index_mailbox(&self, mailbox: MailboxKey, reason: IndexReason) -> Result<u32> {
         let uid_next = self.store.status(mailbox.account, mailbox.mailbox).await?.uid_next;
         for part in self.store.index_parts(mailbox).await? {
@@ -150,8 +150,8 @@ impl Indexer {
             let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
-            // Check for documents for `ExpungedText` too. A mailbox that was due because of new documents
-            // and was postponed becomes due again with that reason.
+            // Look for documents even if the reason is `ExpungedText`. Postponing a mailbox changes its
+            // reason to `ExpungedText`, so the original reason may have been `Documents`.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
             if is_due {

@@ -18,7 +18,7 @@ pub enum TextSection {
     Body,
 }
 
-/// A message with readable text.
+/// A stored message, with the data that is needed to read its searchable text.
 #[derive(Clone, Copy)]
 pub struct MessageText<'m> {
     /// The message's octets.

@@ -58,7 +58,7 @@ pub enum Question {
     },
     /// Whether a message with this id was seen before (RFC 7352).
     Duplicate(DuplicateKey),
-    /// Which value is in an address list, if any (RFC 6134).
+    /// Which of the query's values, if any, is in the address list (RFC 6134).
     Listed(ListQuery),
 }
 

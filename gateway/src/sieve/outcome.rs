@@ -7,7 +7,8 @@ use super::facts::DuplicateKey;
 pub struct Outcome {
     /// The actions, in the order in which the script requested them.
     pub actions: Vec<Action>,
-    /// Changes to the header. Each action records how many of these changes preceded it.
+    /// Changes to the header. Each `File` and `Redirect` action records how many of these changes preceded
+    /// it.
     pub edits: Vec<HeaderEdit>,
     /// Messages to remember for later `duplicate` tests, and for how many seconds.
     pub remember: Vec<(DuplicateKey, u64)>,

@@ -16,7 +16,7 @@ pub(super) type Block = Vec<Instruction>;
 
 #[derive(Debug, Clone)]
 pub(super) enum Command {
-    /// The first branch whose test is true runs; `else` has the test [`Test::Constant`].
+    /// Runs the first branch with a true test. The test of an `else` branch is a true [`Test::Constant`].
     If(Vec<(Test, Block)>),
     Stop,
     Return,
@@ -134,7 +134,7 @@ pub(super) struct Notify {
     pub(super) method: Template,
     /// The id by which `denotify` can cancel the notification. Only scripts in the old draft syntax set it.
     pub(super) id: Option<Template>,
-    /// Whether the message may contain the placeholders of old scripts, such as `$subject$`.
+    /// Whether the text in `message` may contain the placeholders of old scripts, such as `$subject$`.
     pub(super) has_marks: bool,
 }
 

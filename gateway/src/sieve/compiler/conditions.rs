@@ -11,7 +11,7 @@ use crate::sieve::template::{Template, Variable};
 
 type Result<T> = std::result::Result<T, ScriptError>;
 
-/// Checks a test. An `ihave` test adds the supported extensions that it names to `scope`.
+/// Checks a test. An `ihave` test enables its extensions in `scope`, provided that all of them are supported.
 pub(super) fn test(scope: &mut Scope, node: &Node) -> Result<Test> {
     let mut arguments = Arguments::new(node);
     let found = match node.name.as_str() {

@@ -184,8 +184,8 @@ impl State<'_> {
             self.first_action -= 1;
         }
         let expand = |template: &Option<Template>| template.as_ref().map(|template| self.expand(template));
-        // The key uses the strings before expansion, so a reply that contains `${subject}` counts as the same
-        // reply for every subject (RFC 5230 §4.2).
+        // The key that identifies the reply is built from the strings before variables are expanded. So a
+        // reply that contains `${subject}` counts as the same reply for every subject (RFC 5230 §4.2).
         let source = |template: &Option<Template>| template.as_ref().map(|one| one.source.clone());
         let key = match &vacation.handle {
             Some(handle) => format!("handle {}", handle.source),

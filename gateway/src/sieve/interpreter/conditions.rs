@@ -222,7 +222,7 @@ impl<'a> State<'a> {
         Ok(fields.iter().flat_map(read).collect())
     }
 
-    /// Returns the positions of the MIME parts whose headers a test reads.
+    /// Returns the positions of the MIME parts in which a test looks for header fields.
     fn parts_of(&self, source: HeaderSource) -> Range<usize> {
         let part = self.frame.part.unwrap_or(0);
         match source {
@@ -232,8 +232,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Counts a search in the headers of MIME parts towards the script's work limit. `fields` is the number
-    /// of field names to search for.
+    /// Adds the cost of searching the headers of MIME parts to the script's work counter. `fields` is the
+    /// number of field names to search for.
     fn count_header(&mut self, source: HeaderSource, fields: usize) -> Step<()> {
         if source == HeaderSource::Message {
             return Ok(());

@@ -49,7 +49,7 @@ pub struct PendingQuestion {
 
 /// Runs a chain of scripts in order. For example, an account's script runs between two scripts of its domain.
 /// Each script sees the header changes of the earlier scripts. A script runs only if the previous one kept
-/// the message. The whole chain has at most one `keep`.
+/// the message. The outcome contains at most one `keep` action, even if several scripts keep the message.
 ///
 /// # Errors
 ///
@@ -179,7 +179,8 @@ impl State<'_> {
         self.open_scripts.push(key);
         let outer = std::mem::take(&mut self.frame);
         let flow = self.block(&script.commands).map_err(|stop| match stop {
-            // The line number in the error refers to the included script.
+            // The error's line number refers to the included script, so move it into the error text. The
+            // caller then adds the line of the `include` command.
             Stop::Located(error) => Stop::Failed(format!("script {:?}, {error}", include.name)),
             other => other,
         })?;
@@ -204,7 +205,7 @@ impl State<'_> {
         true
     }
 
-    /// Adds the implicit keep, and checks which actions exclude each other (RFC 5429 §2.4).
+    /// Adds the implicit keep. Fails if the script combines `reject` with another action (RFC 5429 §2.4).
     fn finish(&mut self) -> Step<()> {
         if self.implicit_keep {
             self.file(Destination::Keep, None)?;
@@ -212,8 +213,8 @@ impl State<'_> {
         let is_reject = |action: &Action| matches!(action, Action::Reject { .. });
         match (self.own_actions().iter().any(is_reject), self.own_actions().len()) {
             (true, 1) => {
-                // A rejected message is not stored, so the copies that earlier scripts have filed are
-                // dropped.
+                // A rejected message is not stored, so drop all actions of earlier scripts, including the
+                // copies that they have filed.
                 self.outcome.actions.drain(..self.first_action);
                 self.first_action = 0;
                 Ok(())

@@ -57,7 +57,7 @@ pub(super) struct State<'a> {
     pub(super) has_begun: bool,
     /// Index of the current script's first action.
     pub(super) first_action: usize,
-    /// Names of the scripts that are running, outermost first.
+    /// Names of the included scripts that are running, outermost first.
     pub(super) open_scripts: Vec<(bool, String)>,
     /// Names of all scripts that were included so far.
     pub(super) included: HashSet<(bool, String)>,
