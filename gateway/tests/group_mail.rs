@@ -14,7 +14,7 @@ const MEMBERS: usize = 1_200;
 
 #[tokio::test]
 async fn members_of_large_list_share_one_body() {
-    // No server listens on the port, so the mail stays in the queue.
+    // No server listens on port 1, so the mail stays in the queue.
     let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let list: Address = "dev@us.test".parse().expect("an address");
     let owners = vec!["ann@us.test".parse().expect("an address")];

@@ -289,7 +289,8 @@ async fn undeliverable_mail_returns_to_sender() {
     for part in ["bob@null.test", "Status: 5.1.10", "Action: failed", "Subject: lost", "accepts no mail"] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    // The report comes from mailer-daemon@mx.us.test, which DMARC aligns with us.test.
+    // The report is from mailer-daemon@mx.us.test. For DMARC, a signature of us.test aligns with that
+    // address.
     assert!(text.contains("DKIM-Signature: ") && text.contains("; d=us.test;"), "{text}");
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
@@ -562,7 +563,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     while held.is_none() && connection.read_line(&mut line).await.expect("reads") > 0 {
         let reply = match std::mem::take(&mut line).trim_end() {
             "." => {
-                // The report has to wait for memory.
+                // Reserve the whole memory budget, so that the delivery report has to wait for memory.
                 let all = house.budget.max_reservation_octets();
                 held = Some(house.budget.reserve(all, TIMEOUT).await.expect("the message is sent"));
                 "250 taken\r\n"
@@ -590,7 +591,9 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     assert!(house.drain.shut_down(TIMEOUT).await);
 }
 
-/// Accepts one message after another. Sets `is_away` while the first message is being received.
+/// Acts as a remote SMTP server that accepts all mail, one connection at a time. Sets `is_away` from DATA on
+/// the first connection until that connection closes. A test can use the flag to make the store unavailable
+/// during that time.
 async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
     for is_first in std::iter::once(true).chain(std::iter::repeat(false)) {
         let (connection, _) = listener.accept().await.expect("accepts");

@@ -151,7 +151,8 @@ impl TestMailbox {
         parts.iter().map(IndexPart::messages).sum()
     }
 
-    /// Searches every message for the needles. Returns the matching messages for each needle.
+    /// Searches every message without the index. The `bool` of a needle says whether to search the header
+    /// too. Returns the matching messages for each needle.
     async fn search_directly(&self, needles: &[(TextNeedle, bool)]) -> Vec<UidSet> {
         let MailboxKey { account, mailbox } = self.mailbox;
         let mut matches = vec![UidSet::new(); needles.len()];

@@ -1,5 +1,6 @@
-//! Test server: stores in a temporary folder, two domains with accounts, and the three inbound roles on free
-//! loopback ports. Its SMTP client shares no parser with the server.
+//! A test server that keeps its data in a temporary folder. It has two domains with accounts, and runs the
+//! three inbound roles (MX, submission, LMTP) on free loopback ports. The SMTP client in this file shares no
+//! parser with the server.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -226,7 +227,7 @@ impl TestServer {
         self.connector.connect(name, stream).await.expect("a handshake")
     }
 
-    /// Shuts the server down, so that background deliveries are complete.
+    /// Shuts the server down. When this returns, all background deliveries are complete.
     pub(crate) async fn shut_down(&self) {
         assert!(self.drain.shut_down(TIMEOUT).await, "all sessions and deliveries end before the timeout");
     }

@@ -33,7 +33,7 @@ async fn count(house: &TestServer, account: &str, folder: &str) -> u64 {
     house.mail.status(id, mailbox).await.expect("readable").messages.into()
 }
 
-/// Returns recipient, return path and sender of each queued message.
+/// Returns the address, the return path and the sender for each remote recipient in the queue.
 async fn queued(house: &TestServer) -> Vec<(String, Option<String>, Option<String>)> {
     let entries = house.queue.list(None, 10).await.expect("readable");
     let shown = entries.iter().flat_map(|entry| {

@@ -25,7 +25,7 @@ pub struct ServerContext {
     pub config: Arc<Config>,
     /// Certificates for STARTTLS.
     pub tls: Option<ServerTls>,
-    /// Clients of port 25 that are not offered STARTTLS.
+    /// Clients with a recent failed TLS handshake. Port 25 does not offer STARTTLS to them.
     pub failed_handshakes: FailedHandshakes,
     /// Memory budget of the node, for messages being received.
     pub budget: MemoryBudget,
@@ -67,7 +67,7 @@ pub async fn serve<P: Policy>(service: ServerContext, connection: Connection, po
 }
 
 /// Returns the session settings for a client. On port 25, STARTTLS is not offered to a client after a failed
-/// handshake, so that it can continue without TLS.
+/// handshake, so that the client can deliver its mail without TLS.
 fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
     let config = Arc::clone(&service.config);
     match config.role == Role::Mx && service.failed_handshakes.contains(client) {
@@ -89,7 +89,8 @@ impl<P: Policy> ServerConnection<P> {
     /// Runs one step of the session. The policy's futures are boxed to save memory. Without boxing, every
     /// connection's task would be as large as the largest future, even while it only waits for its client.
     async fn step(&mut self) -> Flow {
-        // With pipelined input the task never has to wait, so it yields to other tasks here.
+        // With pipelined input, this task might never wait for I/O and would starve other tasks. So it yields
+        // here from time to time.
         tokio::task::consume_budget().await;
         let step = self.session.handle(&mut self.input, Instant::now());
         if let Some(refused) = self.session.take_refused() {

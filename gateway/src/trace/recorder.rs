@@ -90,8 +90,8 @@ impl Trace {
     }
 
     /// Records that mail from `client` was refused, unless the client has caused many refusals lately.
-    /// `traced` is called only if the refusal is recorded. Its argument is the number of refusals that were
-    /// skipped since the last recorded one.
+    /// `traced` is called only if the refusal is recorded. The argument of `traced` is the number of refusals
+    /// that were skipped since the last recorded one.
     pub fn record_refusal(&self, client: IpAddr, traced: impl FnOnce(u32) -> TracedSteps) {
         let Some(inner) = &self.inner else { return };
         if let Some(left_out) = inner.refusals.allow(client, Instant::now()) {

@@ -9,8 +9,8 @@ use crate::smtp::codec::SmtpAddress;
 
 /// Name of the detail that contains an account id. The trace shows the account's address instead of the id.
 pub const ACCOUNT_ID: &str = "account_id";
-/// Name of the detail that contains a mailbox id of the account in `ACCOUNT_ID`. The trace shows the
-/// mailbox's name instead of the id.
+/// Name of the detail that contains a mailbox id. The mailbox belongs to the account in the step's
+/// `ACCOUNT_ID` detail. The trace shows the mailbox's name instead of the id.
 pub const MAILBOX_ID: &str = "mailbox_id";
 
 /// Creates a step that happens now.

@@ -1,4 +1,4 @@
-//! The examples of RFC 5228, on its messages A and B.
+//! The example scripts of RFC 5228, run on the two sample messages of that RFC, A and B.
 
 use super::*;
 
@@ -22,7 +22,7 @@ fn run_both(script: &str) -> [String; 2] {
     [message_a().run(script), message_b().run(script)]
 }
 
-/// Returns whether a test is true for a message.
+/// Returns whether the Sieve test `test` is true for a message with this header.
 fn holds(header: &str, test: &str) -> bool {
     let result = Case::new(header).run(&format!("require \"envelope\"; if {test} {{ discard; }}"));
     assert!(["", "keep"].contains(&result.as_str()), "{test}: {result}");

@@ -96,8 +96,8 @@ pub enum RecipientReply {
 }
 
 impl RecipientReply {
-    /// Returns the meaning of a reply that rejects RCPT. A 552 is permanent only if its enhanced code says
-    /// that the message is too large (x.2.3, x.3.4).
+    /// Classifies a reply that rejects RCPT. A 552 is permanent only if its enhanced code says that the
+    /// message is too large (x.2.3, x.3.4).
     fn rejected_rcpt(reply: PeerReply) -> Self {
         let is_about_size = reply.enhanced.is_some_and(|code| matches!((code.1, code.2), (2, 3) | (3, 4)));
         if reply.code == 552 && !is_about_size { Self::Deferred(reply) } else { Self::Refused(reply) }

@@ -13,7 +13,7 @@ pub struct OutgoingTransaction {
     pub size_octets: u64,
     /// BODY: whether the message contains 8-bit octets.
     pub body: BodyKind,
-    /// Whether the message itself requires SMTPUTF8.
+    /// Whether the message requires SMTPUTF8 even if all envelope addresses are ASCII.
     pub smtp_utf8: bool,
     /// The sender's requirement for TLS.
     pub sender_tls: SenderTls,

@@ -74,7 +74,7 @@ impl<A> Session<A> {
         self.mechanisms = mechanisms;
     }
 
-    /// Ends [`Step::Authenticate`]: the exchange continues.
+    /// Ends [`Step::Authenticate`] when the SASL exchange is not complete: sends the next challenge.
     pub fn challenge(&mut self, next: NextChallenge) {
         self.state = State::Authenticating(next.exchange);
         self.reply(&Reply::without_enhanced(334, sasl::encode_line(&next.text)));

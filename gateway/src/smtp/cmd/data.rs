@@ -70,7 +70,8 @@ impl<A> Session<A> {
         }
     }
 
-    /// Ends a message after its last octet and passes it to the driver.
+    /// Called after the last octet of a message. Passes the message to the driver, unless the session has
+    /// already refused it.
     pub(in crate::smtp) fn message_ended(&mut self) -> Option<Step<A>> {
         let (transaction, transfer) = (self.transaction.take(), self.transfer.take());
         let (Some(transaction), Some(mut transfer)) = (transaction, transfer) else {

@@ -102,8 +102,8 @@ impl DataDecoder {
         self.state = State::LineStart;
     }
 
-    /// Copies text up to the next CR, LF or NUL that needs special handling. A NUL is removed. Returns the
-    /// number of octets consumed.
+    /// Copies text to `message`, and stops after a NUL, a bare LF, or any CR that `decode` must examine. A
+    /// bare LF becomes CRLF, and a NUL is removed. Returns the number of octets consumed.
     fn text(&mut self, input: &[u8], message: &mut Vec<u8>) -> usize {
         let mut end = 0;
         while let Some(found) = memchr::memchr3(b'\r', b'\n', 0, &input[end..]) {

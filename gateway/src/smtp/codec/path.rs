@@ -1,8 +1,9 @@
 //! Paths and addresses (RFC 5321 §4.1.2, §4.1.3; RFC 6531 §3.3): `<>`, source routes (parsed and ignored,
 //! §4.1.1.3), quoted local parts, address literals, and `<Postmaster>` without a domain.
 //!
-//! Accepts two things beyond the grammar, because real senders use them: spaces before `<`, and dots anywhere
-//! in a local part (such a local part is quoted when it is written again).
+//! Accepts some forms that the grammar does not allow, because real senders use them: spaces before `<`,
+//! missing angle brackets, and dots anywhere in a local part. A local part with misplaced dots is quoted on
+//! output.
 
 use std::fmt;
 use std::net::IpAddr;

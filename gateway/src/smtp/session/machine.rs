@@ -24,7 +24,8 @@ pub enum Step<A> {
     NeedMore,
     /// Send the output, do the TLS handshake, then call [`Session::tls_started`].
     StartTls,
-    /// Verify the credentials, then call [`Session::authenticated`].
+    /// Verify the credentials, then call [`Session::authenticated`], or [`Session::challenge`] if the
+    /// exchange is not complete.
     Authenticate(Credentials),
     /// Ask the policy about the sender, then call [`Session::sender_checked`] with the transaction.
     CheckSender(Box<Transaction<A>>),
@@ -82,7 +83,7 @@ pub struct Session<A> {
     pub(in crate::smtp) logged_in: bool,
     /// SASL mechanisms to offer on this connection.
     pub(in crate::smtp) mechanisms: Mechanisms,
-    /// Whether the last credentials were a token.
+    /// Whether the client's last credentials were a bearer token.
     pub(in crate::smtp) has_sent_token: bool,
     pub(in crate::smtp) client_helo: Option<Helo>,
     pub(in crate::smtp) transaction: Option<Box<Transaction<A>>>,
@@ -294,8 +295,9 @@ impl<A> Session<A> {
         }
     }
 
-    /// Rejects a command that came out of sequence, without counting an error. A correct client may have
-    /// pipelined such commands after a MAIL that was rejected.
+    /// Rejects a command and counts it as a junk command, not as a client error. This is for rejections that
+    /// a correct client can also get: a rejected MAIL, or a command that is out of sequence because it was
+    /// pipelined after a rejected MAIL or RCPT.
     pub(in crate::smtp) fn reject_uncounted(&mut self, reply: &Reply) -> Option<Step<A>> {
         self.reply(reply);
         self.count_junk_command();

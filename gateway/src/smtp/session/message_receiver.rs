@@ -67,9 +67,10 @@ impl MessageReceiver {
     pub(crate) fn granted(&mut self, octets: usize) {
         self.granted_octets = octets;
         let length = self.message.len();
-        // Above a threshold the buffer is allocated at its maximum size at once. The operating system assigns
-        // pages only as they are filled, and the message is never copied again. A system without overcommit
-        // may refuse that allocation; then only `octets` are allocated.
+        // Once the reservation exceeds a threshold, the buffer is allocated at the maximum message size, so
+        // that it never has to be copied to grow. This wastes no memory, because the operating system assigns
+        // pages only as they are filled. A system without overcommit may refuse that allocation; then only
+        // `octets` are allocated.
         let whole = self.limit_octets + MESSAGE_MEMORY_SLACK_OCTETS;
         let is_whole = octets > MESSAGE_MEMORY_WHOLE_OCTETS
             && self.message.try_reserve_exact(whole.max(octets) - length).is_ok();

@@ -1,5 +1,5 @@
-//! Properties that transcripts cannot show: replies do not depend on how the input is split, no input causes
-//! a panic or exceeds a limit, and timeouts end stalled sessions.
+//! Properties that the transcript tests (`tests/smtp_transcripts.rs`) cannot show: replies do not depend on
+//! how the input is split, no input causes a panic or exceeds a limit, and timeouts end stalled sessions.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,7 +32,8 @@ fn session(role: Role, tls: bool, now: Instant) -> Session<()> {
     Session::open(Arc::new(config), if tls { ChannelSecurity::Tls } else { ChannelSecurity::Plain }, now)
 }
 
-/// Feeds one piece of input and accepts everything. Messages are written to the output too.
+/// Feeds one piece of input, acting as a driver with a policy that accepts everything. Appends both the
+/// replies and the received messages to `output`. Returns `false` if the session has closed.
 fn feed(session: &mut Session<()>, input: &mut BytesMut, output: &mut Vec<u8>, now: Instant) -> bool {
     loop {
         match session.handle(input, now) {

@@ -8,7 +8,7 @@ use super::super::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
 pub struct Helo {
     /// The name: printable ASCII without spaces, otherwise unchecked.
     pub name: String,
-    /// Whether the client sent EHLO or LHLO, so that it may use extensions.
+    /// True after EHLO or LHLO, which allow the client to use extensions; false after HELO.
     pub is_ehlo: bool,
 }
 
