@@ -140,7 +140,7 @@ pub(crate) fn replied(role: Role, reply: &Reply) {
     }
 }
 
-/// Returns the class of a negative reply.
+/// Returns the value of the `reason` label for a negative reply.
 fn refusal(reply: &Reply) -> &'static str {
     let EnhancedCode(_, subject, detail) = reply.enhanced().unwrap_or(EnhancedCode(0, 0, 0));
     match (reply.code(), subject, detail) {

@@ -32,8 +32,8 @@ pub struct MailingList<'a> {
 }
 
 impl MailingList<'_> {
-    /// Returns the fields that are added to all copies, each with its CRLF. The first field lets the list
-    /// recognize its own mail.
+    /// Returns the fields that are added to all copies, each with its CRLF. Delivered-To and List-Id let the
+    /// server recognize mail that loops back to the list.
     pub fn fields(&self) -> String {
         let Self { address, name, owners } = self;
         let mut id = Vec::new();

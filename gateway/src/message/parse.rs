@@ -5,7 +5,7 @@
 //! - A multipart without a usable boundary or without any delimiter becomes `text/plain`.
 //! - An attached message in base64 or quoted-printable becomes `application/octet-stream`. So do parts nested
 //!   deeper than [`limits::MIME_DEPTH`].
-//! - After [`limits::MIME_PARTS`] parts, the rest stays in the body of its parent.
+//! - After [`limits::MIME_PARTS`] parts, the remaining text stays unparsed in the enclosing multipart.
 
 use std::borrow::Cow;
 use std::ops::Range;

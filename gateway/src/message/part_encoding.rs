@@ -65,7 +65,8 @@ fn as_usize(range: &Range<u64>) -> Range<usize> {
 
 /// Encodes the body of a part; `None` if it must stay as it is.
 fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool) -> Option<EncodedBody> {
-    // RFC 2046 §5.2: like containers, the other message/* types must not be encoded.
+    // Parts that contain other parts must not be encoded. Neither must `message/*` parts without children,
+    // such as `message/partial` (RFC 2046 §5.2).
     let is_leaf =
         matches!(part.kind, Kind::Text | Kind::Leaf) && !part.media_type.eq_ignore_ascii_case(b"message");
     if !is_leaf || !must_encode(body) {
@@ -80,7 +81,7 @@ fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool
     };
     let content = decoded.as_deref().unwrap_or(body);
     // Quoted-printable adds two octets for each octet that it escapes; base64 adds a third of the total
-    // length.
+    // length. So base64 is shorter if more than a sixth of the octets need an escape.
     let escaped = content.iter().filter(|octet| !is_plain(**octet)).count();
     Some(match part.encoding == Encoding::Base64 || escaped > content.len() / 6 {
         true => EncodedBody { octets: base64(content), encoding: "base64" },

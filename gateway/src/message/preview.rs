@@ -59,7 +59,7 @@ fn decoded<'m>(part: &Part<'_>, message: &'m [u8], limit: usize) -> Cow<'m, str>
     if octets.len() == body.len() {
         return decoded;
     }
-    // The last character may be incomplete.
+    // The limit may have cut the last character, which then decodes to U+FFFD.
     match decoded {
         Cow::Borrowed(text) => text.trim_end_matches('\u{fffd}').into(),
         Cow::Owned(mut text) => {

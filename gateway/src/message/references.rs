@@ -63,7 +63,8 @@ pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
 }
 
 /// A field of the stored summary. It contains the message's preview, a NUL, and the message's references.
-/// Older releases that do not support PREVIEW never read this field.
+/// Older releases without support for PREVIEW never use this field, so the references in it do not affect
+/// them.
 pub(super) struct PreviewField<'a> {
     pub(super) preview: Cow<'a, str>,
     /// The references; `None` if an older release stored the summary.

@@ -25,9 +25,9 @@ pub enum Section {
 }
 
 impl Section {
-    /// Returns the octet range of the section in the message as a client sees it. The client's message has
-    /// `prefix_octets` of header lines in front of the parsed message. Returns `None` if the message has no
-    /// such section.
+    /// Returns the octet range of the section in the message as a client sees it. The client sees
+    /// `prefix_octets` octets of added header lines, followed by the message that `structure` describes.
+    /// Returns `None` if the message has no such section.
     pub fn range(&self, structure: &Structure<'_>, prefix_octets: u64) -> Option<Range<u64>> {
         let root = structure.root();
         let shifted = |range: &Range<u64>| range.start + prefix_octets..range.end + prefix_octets;

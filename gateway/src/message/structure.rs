@@ -12,7 +12,7 @@ use super::parameter::{self, Parameter};
 /// The parts of a message. The first is the message itself; each part is followed by its descendants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Structure<'a> {
-    // The list is never empty. All descendants that a part's `descendants` field counts are in the list.
+    // The list is never empty. A part's `descendants` count never reaches past the end of the list.
     pub(super) parts: Vec<Part<'a>>,
 }
 

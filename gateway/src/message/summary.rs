@@ -5,8 +5,9 @@ use super::imap_envelope::ImapEnvelope;
 use super::structure::Structure;
 use super::{parse, preview, references};
 
-/// Summary of a message. Offsets are relative to the message as it was parsed. For an offset in a recipient's
-/// copy, add the length of the local header that precedes the message.
+/// Summary of a message. Offsets are relative to the message as it was parsed. A recipient's copy begins with
+/// a local header, which holds the fields added for that recipient. To get an offset in the copy, add the
+/// length of the local header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary<'a> {
     /// The header fields for ENVELOPE.

@@ -38,7 +38,7 @@ pub(super) async fn fetch(
 }
 
 /// Returns the first usable IP addresses of a host. It applies the same address filter as mail delivery, so
-/// that another domain cannot make this server send requests into its own network.
+/// that another domain cannot make this server send requests to internal addresses.
 async fn addresses(resolver: &Resolver, host: &str) -> Vec<IpAddr> {
     let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
     let all = v4.unwrap_or_default().into_iter().chain(v6.unwrap_or_default());

@@ -55,8 +55,8 @@ impl StsPolicies {
         self.current.get_with_by_ref(domain, self.look_up(domain, false)).await
     }
 
-    /// Like [`Self::policy`], but fetches the policy again unless it was fetched a moment ago. Used when the
-    /// cached policy no longer matches the domain's mail hosts.
+    /// Like [`Self::policy`], but fetches the policy again unless a fetch was attempted within the last
+    /// [`limits::STS_FETCH_INTERVAL`]. Used when the cached policy no longer matches the domain's mail hosts.
     pub async fn renewed_policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
         let policy = self.look_up(domain, true).await;
         self.current.insert(domain.clone(), policy.clone()).await;

@@ -10,7 +10,7 @@ const MAX_AGE_SECONDS: u64 = 31_557_600;
 pub struct Policy {
     /// What the policy requires of senders.
     pub mode: Mode,
-    /// Names of the mail hosts; `*.` at the beginning stands for one label.
+    /// Names of the mail hosts; a leading `*` matches exactly one label.
     pub hosts: Vec<String>,
     /// How long the policy is valid.
     pub max_age: Duration,
@@ -63,8 +63,8 @@ impl Policy {
     }
 }
 
-/// Returns the policy id from the TXT records at `_mta-sts`. Returns `None` unless exactly one record is
-/// valid.
+/// Returns the policy id from the TXT records at `_mta-sts`. Returns `None` unless exactly one record has the
+/// version `STSv1` and that record has a valid id.
 pub fn announced_id(records: &[Vec<u8>]) -> Option<String> {
     let is_version = |record: &&Vec<u8>| {
         record.strip_prefix(b"v=STSv1").is_some_and(|rest| rest.trim_ascii_start().starts_with(b";"))

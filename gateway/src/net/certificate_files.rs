@@ -7,7 +7,7 @@ use rustls::sign::CertifiedKey;
 
 use super::certificates::{self, CertificateFiles, TlsError};
 
-/// A pair of files, and the last valid certificate in them.
+/// A certificate file and its key file, with the most recent valid certificate that was loaded from them.
 #[derive(Debug)]
 pub(super) struct WatchedPair {
     pub(super) files: CertificateFiles,

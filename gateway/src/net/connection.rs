@@ -96,7 +96,7 @@ impl Connection {
         self.permit.as_ref().is_none_or(|permit| permit.count_for_account(account))
     }
 
-    /// Counts the connection towards the limit of its source again, after the login has ended.
+    /// Counts the connection towards the limit of its source again, once the client is no longer logged in.
     pub fn count_for_source(&self) {
         self.permit.iter().for_each(ConnectionPermit::count_for_source);
     }
@@ -154,8 +154,8 @@ impl Connection {
         writing.await
     }
 
-    /// Compresses everything from now on in both directions (RFC 4978). `input` contains what the client has
-    /// already sent after its command.
+    /// Compresses everything from now on in both directions (RFC 4978). `input` contains the compressed
+    /// octets that the client has already sent after its COMPRESS command.
     pub fn start_compression(&mut self, input: &mut BytesMut) {
         self.deflate = Some(Box::new(Deflate::new(std::mem::take(input))));
     }

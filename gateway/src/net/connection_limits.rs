@@ -6,7 +6,7 @@
 //! that everyone in an office can share one address.
 //!
 //! When the total limit is reached, a new connection evicts an idle one from the busiest network, which is
-//! the network with the most connections. No client can therefore lock others out of the port.
+//! the network with the most connections. Therefore one client cannot lock others out of the port.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -53,7 +53,8 @@ struct Held {
     /// last element is evicted next.
     evictable: Vec<u64>,
     /// Limits how often all connections are searched. If `evictable` has no connection that a new client may
-    /// evict, the client is refused and this number is decremented. At 0, a new search runs instead.
+    /// evict, the client is refused and this number is decremented. If the number is already 0, a new search
+    /// runs instead.
     uses: usize,
 }
 

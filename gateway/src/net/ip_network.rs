@@ -73,8 +73,8 @@ impl<'de> Deserialize<'de> for Network {
 /// factor by which the per-source limit is multiplied for a network of that size.
 const CUSTOMER_NETWORKS: [(u8, usize); 3] = [(64, 1), (56, 4), (48, 8)];
 
-/// Returns the networks for which connections and failures of this address are counted. Each network comes
-/// with a factor. The limit for that network is the limit per source times the factor.
+/// Returns the networks for which connections and failed logins from this address are counted. Each network
+/// comes with a factor. The limit for that network is the limit per source times the factor.
 pub fn source_networks(address: IpAddr) -> impl Iterator<Item = (Network, usize)> {
     let address = address.to_canonical();
     let networks = if address.is_ipv4() { &[(32, 1)][..] } else { &CUSTOMER_NETWORKS[..] };

@@ -13,7 +13,7 @@ use super::connection::canonical;
 use super::{AddressMonitor, Connection, ConnectionLimits, Drain, ProxyProtocol, ServerTls};
 use crate::limits::{ACCEPT_BACKOFF, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, LISTEN_BACKLOG};
 
-/// Whether TLS starts with the connection.
+/// Whether TLS starts as soon as the client connects.
 #[derive(Debug, Clone)]
 pub enum TlsMode {
     /// Plaintext; the handler may upgrade to TLS later.

@@ -6,7 +6,7 @@
 //! - [`Listener`] accepts connections within [`ConnectionLimits`].
 //! - [`ProxyProtocol`] reads the client's address behind load balancers. [`AddressMonitor`] notices if client
 //!   addresses are hidden.
-//! - Drivers read and write through [`Connection`] and [`Stream`].
+//! - The protocol drivers read and write through [`Connection`] and [`Stream`].
 //! - [`ServerTls`] holds the certificates, and reloads them when they change. It also answers the challenges
 //!   of a certificate authority ([`ChallengeResponder`]).
 //! - [`Drain`] shuts down gracefully.

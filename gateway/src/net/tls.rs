@@ -51,8 +51,9 @@ pub fn load_certificate(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, T
 impl ServerTls {
     /// Loads the default certificate, for clients that request no host name or an unknown one.
     ///
-    /// `domains` lists further certificates, which are selected by the host names that they contain. They are
-    /// loaded later by [`ServerTls::refresh`], so that one invalid certificate does not block the others.
+    /// `domains` lists further certificates, which are selected by the host names that they contain. These
+    /// certificates are loaded later by [`ServerTls::refresh`], so that one invalid certificate does not
+    /// block the others.
     pub fn from_files(default: CertificateFiles, domains: Vec<CertificateFiles>) -> Result<Self, TlsError> {
         let mut default = WatchedPair::new(default);
         default.refresh(&crypto_provider()).unwrap_or(Ok(()))?;
@@ -79,8 +80,9 @@ impl ServerTls {
     }
 
     /// Returns a configuration with the same certificates, for a port that serves the ALPN protocols in
-    /// `names` (RFC 7301). If a client offers only other protocols, the handshake fails, because its
-    /// connection must have been redirected to this port. Most mail programs do not use ALPN.
+    /// `names` (RFC 7301). If a client offers only other protocols, the handshake fails: the client meant to
+    /// reach another service, and its connection must have been redirected to this port. Clients that do not
+    /// use ALPN, such as most mail programs, are accepted.
     pub fn for_protocols(&self, names: &[&str]) -> Self {
         let mut config = ServerConfig::clone(&self.config);
         config.alpn_protocols = names.iter().map(|name| name.as_bytes().to_vec()).collect();

@@ -114,8 +114,8 @@ impl Folding {
 }
 
 /// Returns whether the character is known to start a new combining sequence, which means that it never
-/// combines with the preceding character. The list need not be complete. It is enough that every ordinary
-/// text contains a few of the listed characters.
+/// combines with the preceding character. The list need not be complete. Pending text is flushed at the
+/// listed characters, so it is enough that every ordinary text contains a few of them.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,

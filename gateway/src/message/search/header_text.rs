@@ -28,7 +28,7 @@ pub fn push_header(section: &[u8], out: &mut String) {
     }
 }
 
-/// Appends a field in its folded form, with a line break in place of each long run of base64 characters.
+/// Appends a field, folded for comparison. Each long run of base64 characters is replaced by a line break.
 fn push_without_codes(line: &str, out: &mut String) {
     let is_coded = |octet: &u8| octet.is_ascii_alphanumeric() || matches!(octet, b'+' | b'/' | b'=');
     let (mut shown, mut at) = (0, 0);
@@ -45,7 +45,7 @@ fn push_without_codes(line: &str, out: &mut String) {
     fold_into(&line[shown..], out);
 }
 
-/// Appends the decoded file names and descriptions of all parts in their folded form, one per line.
+/// Appends the decoded file names and descriptions of all parts, folded for comparison, one per line.
 pub fn push_part_names(structure: &Structure<'_>, out: &mut String) {
     for part in structure.parts() {
         push_names(part, out);
@@ -55,7 +55,7 @@ pub fn push_part_names(structure: &Structure<'_>, out: &mut String) {
     }
 }
 
-/// Appends the decoded file names of a part in their folded form, one per line.
+/// Appends the decoded file names of a part, folded for comparison, one per line.
 pub(crate) fn push_names(part: &Part<'_>, out: &mut String) {
     let disposition = part.disposition.iter().flat_map(|(_, parameters)| parameters);
     for (name, value) in part.parameters.iter().chain(disposition) {

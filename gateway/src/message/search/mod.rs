@@ -3,8 +3,8 @@
 //!
 //! - `needle`: searches individual header fields without copying them
 //! - `folding`: converts text to the form in which it is compared
-//! - `html_text`, `part_text`, `header_text`: extract a message's searchable text for TEXT and BODY. The
-//!   direct search and the index both use this text, so that they find the same messages
+//! - `html_text`, `part_text`, `header_text`: extract a message's searchable text for TEXT and BODY.
+//!   Searches with and without the index both use this text, so that they find the same messages
 //! - `documents`: finds attached documents. Their text can be searched only through the index
 //! - `text_needle`: searches a message's searchable text piece by piece
 
@@ -27,7 +27,8 @@ pub use part_text::{PartText, Region, RegionKind, regions};
 pub use text_needle::{TextMatch, TextNeedle};
 
 /// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
-/// Index data of other versions is then ignored and rebuilt.
+/// Index data of other versions is then rebuilt. Until it is rebuilt, searches ignore it unless its version
+/// is in [`SEARCHED_TEXT_VERSIONS`].
 pub const TEXT_VERSION: u8 = 2;
 /// Text versions that are still searched while the index is rebuilt. Version 1 differs only in that it lacks
 /// the text of documents.

@@ -23,8 +23,8 @@ pub struct Needle {
 /// The most common octets in typical text, most common first.
 const COMMON: &[u8] = b" etaoinsrhldcumfpgwyb.,\n\r-v01k2345678x9\"'=/:jqz";
 
-/// Needles longer than this, in octets, are searched in a lower-case copy of the text. The direct comparison
-/// would cost up to the needle's length at every partial match.
+/// If a needle is longer than this many octets, the search runs on a lower-case copy of the text. Comparing
+/// without a copy would cost up to the needle's length at every partial match.
 const LONG_OCTETS: usize = 64;
 
 /// Converts text to composed characters in lower case. The result does not depend on a letter's position: the

@@ -20,7 +20,8 @@ const SAMPLE_OCTETS: usize = 1024;
 pub struct Region {
     /// Index in [`Structure::parts`] of the part that contains the region.
     pub part: usize,
-    /// Octet range in the stored message, without the header lines added in front.
+    /// Octet range in the stored message. The offsets do not count the header lines that delivery adds in
+    /// front of the message.
     pub range: Range<u64>,
     /// How to read the region.
     pub kind: RegionKind,
@@ -111,7 +112,7 @@ impl PartText {
         }
     }
 
-    /// Reads the next octets of the part's body, and appends text in its folded form to `out`.
+    /// Reads the next octets of the part's body, and appends their text to `out`, folded for comparison.
     pub fn push(&mut self, octets: &[u8], out: &mut String) {
         self.text.clear();
         if self.transfer.is_identity() {

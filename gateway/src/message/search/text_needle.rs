@@ -1,4 +1,4 @@
-//! Searches text in its folded form piece by piece.
+//! Searches text piece by piece. The text must already be folded for comparison (see `folding`).
 
 use memchr::memmem;
 
