@@ -34,8 +34,9 @@ impl ExternalDirectories {
         ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
     }
 
-    /// Returns `Some(true)` if the password is correct. A wrong password gives `Some(false)` if this node has
-    /// compared it with a hash, and `None` if it has not, as after a failed LDAP bind.
+    /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
+    /// password with the account's hashes and found no match. Returns `None` if the password was not accepted
+    /// and this node has computed no hash, for example after a failed LDAP bind.
     pub(super) async fn check(
         &self,
         address: &Address,

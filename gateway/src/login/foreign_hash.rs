@@ -58,7 +58,7 @@ pub(super) enum ForeignHash<'a> {
 }
 
 /// Removes a Dovecot prefix such as `{BLF-CRYPT}` if the rest of the hash begins with `$`. Such a hash names
-/// its own algorithm.
+/// its own algorithm. `{PBKDF2}` is kept, because the `$1$` that follows it would be read as MD5-crypt.
 pub(super) fn without_prefix(hash: &str) -> &str {
     match hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
         Some((scheme, rest)) if rest.starts_with('$') && !scheme.eq_ignore_ascii_case("PBKDF2") => rest,
@@ -124,7 +124,7 @@ impl<'a> ForeignHash<'a> {
             let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
             return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
         }
-        // Dovecot detects the encoding of MD5 from its length.
+        // Dovecot uses the length of an MD5 value to decide whether it is hexadecimal or base64.
         let is_hex = matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5") && value.len() == 2 * MD5_OCTETS;
         let (scheme, encoding) =
             scheme.split_once('.').unwrap_or((scheme, if is_hex { "HEX" } else { "B64" }));

@@ -21,8 +21,8 @@ use crate::net::TlsError;
 /// Keys older than this are fetched again. Until then, a key that the provider has withdrawn is still
 /// accepted.
 const KEYS_LIFETIME: Duration = Duration::from_secs(60 * 60);
-/// Minimum interval between two requests for keys. It is needed because anyone can send tokens with unknown
-/// keys.
+/// Minimum interval between two requests for keys. A token that names an unknown key causes such a request,
+/// and any client can send such tokens.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(60);
 /// Minimum interval before the next request for keys after a request has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);

@@ -45,8 +45,8 @@ pub(super) struct TokenInfo {
 }
 
 impl TokenInfo {
-    /// Returns the remaining claims if this is a valid access token from `issuer`. Otherwise returns the
-    /// reason why the token is invalid.
+    /// Returns the claims other than `active`, `iss`, `exp` and `nbf` if this is a valid access token from
+    /// `issuer`. Otherwise returns the reason why the token is invalid.
     pub(super) fn claims(&self, issuer: &str) -> Result<&BTreeMap<String, Value>, &'static str> {
         let now = Timestamp::now().as_secs() as f64;
         // Providers also report refresh tokens as active, so the token type must be checked. Different

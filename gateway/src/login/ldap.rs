@@ -149,7 +149,8 @@ impl LdapDirectory {
 }
 
 /// Returns the password hashes in the entry's only attribute. A missing attribute is an error and does not
-/// count as a wrong password, because servers omit an attribute that the search login may not read.
+/// count as a wrong password, because a server also omits the attribute if the DN that searches has no
+/// permission to read it.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
     match hashes.is_empty() {

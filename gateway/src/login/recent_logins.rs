@@ -1,5 +1,5 @@
 //! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit.
-//! Logins with the same protocol, address and credential are stored only once per
+//! An account's logins with the same protocol, IP address and credential are stored only once per
 //! [`limits::LOGIN_RECORD_INTERVAL`].
 
 use std::collections::{HashMap, HashSet};
@@ -27,8 +27,8 @@ struct State {
     recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
     /// Logins that are not stored yet, oldest first.
     pending: HashMap<AccountId, Vec<RecentLogin>>,
-    /// Hints of verified passwords. A hint is stored with its account's next logins, so it needs no commit of
-    /// its own.
+    /// Hints of verified passwords. A hint is a few bits of a keyed hash of the password. It is stored with
+    /// its account's next logins, so it needs no commit of its own.
     hints: HashMap<AccountId, u8>,
     /// The store for logins; set while [`RecentLogins::run`] runs.
     store: Option<MailStore>,
@@ -126,7 +126,7 @@ impl RecentLogins {
         };
         stop.run_until_cancelled(repeat).await;
         self.0.lock().store = None;
-        // Without a quorum the pending logins are lost.
+        // If the cluster has no quorum, this last write fails and the pending logins are lost.
         let _ = tokio::time::timeout(limits::LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
     }
 

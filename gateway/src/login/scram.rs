@@ -32,7 +32,7 @@ pub enum ChannelBinding {
     NotOffered,
     /// The connection offers a binding, but the client has chosen the mechanism without channel binding.
     NotUsed,
-    /// The value of `tls-exporter` (RFC 9266), which both sides must have.
+    /// The value of `tls-exporter` (RFC 9266), which must be the same for client and server.
     TlsExporter([u8; 32]),
 }
 
@@ -179,7 +179,7 @@ pub(super) fn derive(password: &Secret<String>, salt: &[u8], iterations: NonZero
 }
 
 /// Prepares a password as clients do, by SASLprep (RFC 4013 §2). SASLprep's checks for prohibited input are
-/// omitted, because every correct password passes them.
+/// omitted, because a client can log in only with a password that passes them.
 fn prepare(password: &str) -> Secret<String> {
     if password.is_ascii() {
         return Secret::new(password.to_owned());

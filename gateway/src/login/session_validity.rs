@@ -11,7 +11,8 @@ pub enum SessionValidity {
     Valid(Arc<Account>),
     /// The session must end.
     Revoked,
-    /// The account could not be read, or could be read only from an outdated replica. The session continues.
+    /// The account could not be read, or only a replica that may be outdated was available. The session
+    /// continues.
     Unknown,
 }
 

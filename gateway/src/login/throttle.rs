@@ -24,8 +24,8 @@ pub(super) struct AttemptKeys {
     pub(super) sources: [Option<(Key, usize)>; 3],
     /// Keyed hash of login and password. It ensures that the same wrong password is counted only once.
     pub(super) fingerprint: u64,
-    /// Hash of the login, and the password's hint, which is 16 bits of a keyed hash of the password. `None`
-    /// if the client has sent no password.
+    /// The login's hash, paired with the password's hint. A hint is 16 bits of a keyed hash of the password.
+    /// `None` if the client has sent no password.
     pub(super) hint: Option<(Key, u16)>,
 }
 
@@ -146,7 +146,7 @@ impl Throttle {
         };
         let failures = attempt.sources.into_iter().flatten().map(others).max().unwrap_or(0);
         // Ignore hints once a source has too many unsuccessful attempts. Evicted attempts never lock a
-        // source, so without this rule it could test any number of guesses against the hints.
+        // source, so without this rule a source could test any number of guesses against the hints.
         let is_likely = failures < limits::SOURCE_FAILURES && self.matching_hint(attempt, now).is_some();
         Rank { likelihood: if is_likely { Likelihood::Likely } else { Likelihood::Unlikely }, failures }
     }

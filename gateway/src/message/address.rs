@@ -80,7 +80,8 @@ pub(super) const UNBALANCED: usize = 8;
 struct Item {
     /// Words joined by single spaces: a display name or a group's name.
     phrase: Vec<u8>,
-    /// The last words of `phrase` that belong together. They may form an address without angle brackets.
+    /// The last words of `phrase` that are not separated from each other (see `Parser::word`), joined without
+    /// spaces. They may form an address without angle brackets.
     spec: Vec<u8>,
     /// Length of `phrase` before the words of `spec`.
     name_octets: usize,
@@ -255,7 +256,8 @@ impl Parser<'_> {
 }
 
 /// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. Without a `>`, the
-/// text ends at a comma or semicolon. If these are missing too, it ends at the end of the input.
+/// text ends at a comma or semicolon. If these are missing too, it ends at the next unquoted `<` or at the
+/// end of the input.
 fn angle_length(inner: &[u8], unbalanced: &mut usize) -> usize {
     let mut quoted = false;
     let mut fallback = None;
@@ -308,8 +310,9 @@ fn plain_addr_spec(mut rest: &[u8]) -> (Vec<u8>, Option<usize>) {
 /// Maximum length of an encoded word, in octets. RFC 2047 §2 permits 75; some programs write more.
 const ENCODED_WORD_OCTETS: usize = 300;
 
-/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. RFC 2047 §5 forbids
-/// special characters in a phrase, but they are accepted here because some programs write them.
+/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. If the word is part
+/// of a phrase, RFC 2047 §5 forbids special characters in the word. They are accepted here because some
+/// programs write them.
 fn encoded_word(octets: &[u8]) -> Option<usize> {
     let word = octets.get(..octets.len().min(ENCODED_WORD_OCTETS))?.strip_prefix(b"=?")?;
     let charset = memchr::memchr(b'?', word)?;

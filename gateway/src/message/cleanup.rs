@@ -42,7 +42,7 @@ pub fn clean_up(message: &[u8], host: &str, now: Timestamp) -> HeaderChanges {
     let (mut has_date, mut has_id) = (false, false);
     let mut kept = Vec::new();
     let mut from = 0;
-    // `From : a@x` is a valid field (RFC 5322 §4.5).
+    // `From : a@x` is a valid field (RFC 5322 §4.5), not an mbox separator.
     let marks_message = |rest: &[u8]| !rest.trim_ascii_start().starts_with(b":");
     if section.strip_prefix(b"From ").is_some_and(marks_message) {
         from = memchr::memchr(b'\n', section).map_or(section.len(), |end| end + 1);
@@ -102,7 +102,8 @@ fn split_author(field: &Field<'_>) -> Option<Vec<String>> {
     if fragments.is_empty() || author.is_without_domain() || !fragments.iter().all(is_fragment) {
         return None;
     }
-    // A non-ASCII local part cannot be written in US-ASCII, so the field stays unchanged.
+    // The new field would be written in US-ASCII, which cannot represent a non-ASCII local part. A field with
+    // such a local part therefore stays unchanged.
     if !author.mailbox.as_deref()?.is_ascii() {
         return None;
     }

@@ -14,8 +14,8 @@ pub fn unicode_casemap(text: &str) -> String {
     DecomposingNormalizerBorrowed::new_nfkd().normalize(&title).into_owned()
 }
 
-/// Returns a key whose octets sort like the number at the start of the text. A text that does not start with a
-/// digit counts as infinity (RFC 4790 §9.1.1).
+/// Returns the sort key for the number at the start of the text. Comparing the octets of two keys compares
+/// their numbers. A text that does not start with a digit counts as infinity (RFC 4790 §9.1.1).
 pub fn ascii_numeric(text: &str) -> String {
     let end = text.bytes().take_while(u8::is_ascii_digit).count();
     if end == 0 {

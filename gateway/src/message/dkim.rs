@@ -111,8 +111,8 @@ impl Signer {
         let covering = |fields: &[&str]| -> Result<Vec<Key>, DkimError> {
             keys.iter().map(|key| Key::new(domain, key, fields)).collect()
         };
-        // Each name is listed twice. The first entry signs the field's value, and the second signs the
-        // absence of a further field with that name.
+        // Each name is passed to the library twice. The first entry signs all fields with that name, and the
+        // second signs the absence of a further one.
         let usual = [SIGNED, SIGNED].concat();
         Ok(Self { keys: covering(&usual)?, of_lists: covering(&[&usual[..], &LIST_FIELDS[..]].concat())? })
     }

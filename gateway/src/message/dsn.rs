@@ -238,7 +238,7 @@ fn push_recipient_status(out: &mut String, recipient: &ReportedRecipient<'_>, gl
         sanitize(recipient.status, false)
     );
     if let Some(host) = recipient.remote_host {
-        // `host` is a name followed by an address, or only an address literal. Use its first word.
+        // `host` is a host name followed by an IP address, or only an address literal. Use its first word.
         let host = host.split(' ').next().unwrap_or_default();
         let _ = write!(out, "Remote-MTA: dns; {}\r\n", sanitize(host, false));
     }
@@ -276,7 +276,8 @@ fn push_returned(out: &mut Vec<u8>, report: &Report<'_>, boundary: &str, global:
     out.extend_from_slice(octets);
 }
 
-/// Maximum length of another host's reply, in characters: enough for a long multi-line reply.
+/// Maximum length of a text that is copied into the report, in characters. It is enough for a long multi-line
+/// reply from another host.
 const TEXT_CHARACTERS: usize = 800;
 
 /// Replaces control characters and line ends by spaces, and non-ASCII characters by `?` unless `utf8` is set.

@@ -47,8 +47,8 @@ pub fn decode(value: &[u8]) -> Cow<'_, str> {
 }
 
 /// Returns whether the octets end with the escape sequence by which ISO-2022 text returns to ASCII. The next
-/// encoded word then begins with another escape sequence, and decoders report two escape sequences in a row
-/// as an error.
+/// encoded word must then be decoded separately: it begins with another escape sequence, and decoders report
+/// two escape sequences in a row as an error.
 fn is_back_in_ascii(octets: &[u8]) -> bool {
     octets.ends_with(b"\x1b(B") || octets.ends_with(b"\x1b(J")
 }

@@ -3,7 +3,8 @@
 /// Maximum length of an entity, with `&` and `;`.
 pub(super) const OCTETS: usize = 34;
 
-/// Returns the text of the entity at the start of `html`, and what follows; `None` if no entity starts there.
+/// Returns the text of the entity at the start of `html`, and the rest of `html`. Returns `None` if the first
+/// [`OCTETS`] octets contain no `;`.
 pub(super) fn first(html: &str) -> Option<(String, &str)> {
     let end = html.bytes().take(OCTETS).position(|octet| octet == b';')?;
     let mut text = String::new();

@@ -132,7 +132,8 @@ impl Authenticator {
                 return Ok((account.clone(), Credential::AppPassword(password.id), signature));
             }
         }
-        // The same wrong password gives a different proof each time, so every attempt is counted.
+        // The throttle normally counts a repeated wrong password only once. With SCRAM it counts every
+        // attempt, because the same password gives a different proof each time.
         let whom = shared.whom(account.as_ref(), &proof.login).await?;
         let attempt = shared.attempt_keys(&whom, source, rand::random());
         if let Decision::Locked(retry_after) = shared.throttle.lock().begin(attempt, Instant::now()) {
@@ -145,8 +146,8 @@ impl Authenticator {
         let outcome = match (&verified, &account) {
             (Some(_), _) => Verification::Right,
             (None, Some(account)) if !has_keys(account) => {
-                // The account has no SCRAM keys, because its password was set as a hash a moment ago. Stop
-                // offering SCRAM on new connections.
+                // The account's password was set as a hash a moment ago, and SCRAM keys cannot be derived
+                // from a hash. Stop offering SCRAM on new connections.
                 shared.offers_scram.store(false, Ordering::Relaxed);
                 Verification::Unchecked
             }

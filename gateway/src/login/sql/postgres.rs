@@ -61,7 +61,8 @@ impl Postgres {
     ) -> Result<Self, String> {
         let (client, socket) = config.connect_raw(stream, NoTls).await.map_err(text)?;
         let connection = Self { client, _socket: AbortOnDropHandle::new(tokio::spawn(socket)) };
-        // Without a timeout, a query that waits for a lock keeps its backend process after the client disconnects.
+        // Without a timeout, a query that waits for a lock would occupy a PostgreSQL backend process even
+        // after the client has disconnected.
         let limit = format!("SET statement_timeout = {}", limits::SQL_TIMEOUT.as_millis());
         connection.client.batch_execute(&limit).await.map_err(text)?;
         Ok(connection)
