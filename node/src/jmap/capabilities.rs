@@ -19,7 +19,8 @@ const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 /// Capabilities that clients can name in `using`.
 pub(super) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
 
-/// Longest name of a mailbox, in octets. The limit can be lower for a mailbox deeper in the hierarchy.
+/// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
+/// nested mailbox may need a shorter name.
 const MAILBOX_NAME_OCTETS: usize = 255;
 
 /// Returns the capabilities of the server. `base` is its base URL.

@@ -327,8 +327,8 @@ fn header_value(form: Form, value: &Value) -> Option<HeaderType<'static>> {
 fn addresses(value: &Value) -> Option<Vec<Address<'static>>> {
     let address = |one: &Value| {
         let email = clean(one["email"].as_str()?);
-        // Drafts may have incomplete addresses, but an address must not contain characters that change how
-        // the rest of the field is parsed.
+        // Drafts may have incomplete addresses, so the syntax is not fully checked. Characters that would
+        // change how the rest of the field is parsed are refused, unless the address starts with a quote.
         let is_plain = !email.contains(['<', '>', ',', ';']) || email.starts_with('"');
         let name = one["name"].as_str().map(clean).filter(|name| !name.is_empty());
         is_plain.then(|| Address::new_address(name, email.trim().to_owned()))

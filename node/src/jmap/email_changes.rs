@@ -46,8 +46,8 @@ struct ChangedMessage {
     is_known: bool,
 }
 
-/// Returns the Email id of a changed message. Returns `None` if the message was added and purged before the
-/// client saw it.
+/// Returns the Email id of a changed message. Returns `None` if the client never saw the message and it has
+/// already been purged.
 async fn identify(
     store: &MailStore,
     account: AccountId,

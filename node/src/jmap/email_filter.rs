@@ -159,7 +159,8 @@ impl Filter {
                 matches!(one, Condition::InThread(..) | Condition::InOther(_) | Condition::InMailbox(_))
             })
         };
-        // A filter compiles to an `All` of its properties, and that `All` may be nested in another `All`.
+        // Nested `All` conditions are flattened: each `FilterCondition` object compiles to an `All` of its
+        // properties, and an `AND` operator wraps such objects in another `All`.
         let mut all = vec![&self.condition];
         let mut mailbox = None;
         while let Some(condition) = all.pop() {

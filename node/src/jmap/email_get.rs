@@ -182,7 +182,8 @@ pub(super) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
         request.memory.add_value(&object).await?;
         parsed.insert(text, object);
     }
-    // No file is reported as unparsable, because any content can be parsed as a message without a header.
+    // `notParsable` is always null, because any blob can be parsed: at worst, as a message that has no
+    // header.
     let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
     Ok(json!({
         "accountId": ids::account(request.id()),

@@ -132,7 +132,8 @@ impl EmailProperties {
 
 /// Octets of a message.
 pub(super) enum MessageOctets<'m> {
-    /// A stored message, and the length of its local header in octets.
+    /// A stored message, and the length of its local header in octets. The local header consists of the
+    /// fields that were prepended for this recipient on delivery.
     Stored(&'m MessageReader, u64),
     /// A message in memory.
     Loaded(&'m [u8]),
@@ -242,8 +243,8 @@ impl MessageView<'_> {
     }
 
     /// Returns the identifiers in the References field, as stored in the summary. If that field is missing,
-    /// they come from In-Reply-To instead. A client that composes a reply needs the same fallback
-    /// (RFC 5322 §3.6.4).
+    /// the summary has the first identifier of In-Reply-To instead. This fallback suits a client that
+    /// composes a reply, because RFC 5322 §3.6.4 builds the reply's References field in the same way.
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();

@@ -1,8 +1,9 @@
 //! `Email/query` and `Email/queryChanges` (RFC 8621 §4.4, §4.5).
 //!
-//! A query works on rows in memory ([`super::email_rows`]). These are the rows of one mailbox if the filter
-//! names that mailbox, otherwise the rows of the whole account. A message is searched for text only if the
-//! other conditions do not decide whether it matches.
+//! A query works on rows in memory ([`super::email_rows`]). If the filter restricts the query to one mailbox,
+//! and the query needs no data from other mailboxes, only the rows of that mailbox are read. Otherwise the
+//! rows of the whole account are read. A message is searched for text only if the other conditions do not
+//! decide whether it matches.
 
 use std::collections::HashSet;
 

@@ -1,7 +1,7 @@
 //! `Email/set` (RFC 8621 §4.6): drafts, keywords, moves between mailboxes, deletion.
 //!
-//! Changes of many Emails are grouped, so that marking a thousand Emails as read takes one commit for each
-//! mailbox.
+//! Identical changes to many Emails are batched. For example, marking a thousand Emails as read takes only
+//! one commit per mailbox.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -148,7 +148,7 @@ impl Group {
 /// Pending changes, grouped so that each group takes one operation of the store.
 #[derive(Default)]
 struct Changes {
-    /// Flag changes, keyed by mailbox, operation (add or remove) and flags.
+    /// Changes to flags, keyed by mailbox, operation (`true` adds, `false` removes) and flags.
     flags: BTreeMap<(MailboxId, bool, Flags), Group>,
     /// Copies to make, keyed by source and target mailbox.
     copies: BTreeMap<(MailboxId, MailboxId), Group>,

@@ -65,8 +65,8 @@ impl Folders {
             Some(role)
         };
         let folder = |(mailbox, counters): (Mailbox, Counters)| {
-            // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then
-            // `a/b/c` becomes a child of `a`, and its name includes the missing level.
+            // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then `a/b/c`
+            // becomes a child of `a`, with the name `b/c`.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
             let above = parent.as_ref().map_or(0, |parent| parent.as_str().len() + 1);
             let name = if mailbox.name.is_inbox() { "Inbox" } else { &mailbox.name.as_str()[above..] };

@@ -116,8 +116,8 @@ fn email_address(entry: &HeaderAddress<'_>) -> Value {
     json!({"name": name.filter(|name| !name.is_empty()), "email": email(entry)})
 }
 
-/// Returns an address as text. If the entry has no domain, returns whatever text the header field has in
-/// place of the address.
+/// Returns an address as text. If the address has no domain, returns only the text that was parsed as its
+/// local part, with encoded words decoded.
 pub(crate) fn email(entry: &HeaderAddress<'_>) -> String {
     let octets = |part: &Option<std::borrow::Cow<'_, [u8]>>| {
         String::from_utf8_lossy(part.as_deref().unwrap_or_default()).into_owned()

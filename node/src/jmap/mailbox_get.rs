@@ -91,8 +91,9 @@ pub(super) fn rights(is_inbox: bool) -> Value {
     })
 }
 
-/// Counts the Emails and Threads of each mailbox. A Thread is unread if any of its Emails is unread. Emails
-/// in the trash count only for the trash mailbox (RFC 8621 §2).
+/// Counts the Emails and Threads of each mailbox. A Thread is unread if any of its Emails is unread. The
+/// trash is counted separately: an unread Email in the trash makes its Thread unread only in the trash, and
+/// an unread Email elsewhere makes its Thread unread only outside the trash (RFC 8621 §2).
 async fn counts(
     request: &Request<'_>,
     folders: &Folders,

@@ -55,7 +55,8 @@ impl MessageList {
 /// This node's cache of message lists.
 pub(super) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
-    /// These locks prevent two requests from reading the same messages. Several mailboxes share each lock.
+    /// A request holds one of these locks while it extends a list, so that two requests do not both load the
+    /// same messages from the store. Several mailboxes share each lock.
     turns: [tokio::sync::Mutex<()>; 64],
 }
 
@@ -151,8 +152,8 @@ async fn list(
     }))
 }
 
-/// Reads a message's references from its header. This is needed only if the summary lacks them, as summaries
-/// written by older releases do.
+/// Reads a message's references from its header. Returns `None` without reading if the summary already has
+/// the references. Only summaries written by older releases lack them.
 pub(super) async fn read_references(
     context: &ImapContext,
     record: &MessageMetadata,

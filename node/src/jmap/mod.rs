@@ -9,9 +9,9 @@
 //!   reaches back to that state, a mailbox was deleted, or data was lost (`state`, `email_changes`).
 //! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is
 //!   stored (`ids`).
-//! - **Queries** work on lists of all messages. A list takes 64 octets per message. A node keeps the lists in
-//!   a cache of limited size, and adds new messages to them (`message_list`). A query takes memory for its
-//!   rows from the node's budget (`email_rows`).
+//! - **Queries** work on one list of messages per mailbox. A list takes 64 octets per message. A node keeps
+//!   the lists in a cache of limited size, and adds new messages to them (`message_list`). A query takes
+//!   memory for its rows from the node's budget (`email_rows`).
 //! - **Uploads** are stored like expunged messages, which the store retains for a limited time but does not
 //!   show in any mailbox (`MailStore::retain`).
 //!

@@ -115,7 +115,8 @@ impl Watcher {
         // The watches are set before the states are read, so that no change is missed.
         self.watch().await?;
         let new = States::read(&self.context.mail.store, self.account.id).await?;
-        // A new client gets no initial event, because it reads the states itself.
+        // A client that has named no earlier state gets no initial event. Such a client fetches the current
+        // states itself.
         let old = self.known.replace(new.clone());
         let Some(old) = old.filter(|old| *old != new) else { return Ok(None) };
         let change = new.since(&old.hashes(), self.account.id, self.options.types.as_deref());

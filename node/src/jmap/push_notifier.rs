@@ -1,5 +1,5 @@
-//! Notifies the push subscriptions of one account. Each subscription stores the last states that were sent to
-//! it, so another node can continue where this node has stopped.
+//! Notifies the push subscriptions of one account. Each subscription stores hashes of the last states that
+//! were sent to it, so another node can continue where this node has stopped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -64,8 +64,8 @@ impl Notifier {
             let watch = watch.ok().flatten();
             let changed = async {
                 match watch {
-                    // A watch fails if the cluster node (a voter) that serves it fails, or if there are too
-                    // many watches.
+                    // A watch is served by a voter of the cluster. The watch fails if that voter fails, or if
+                    // there are too many watches.
                     Some(watch) => {
                         if watch.await.is_err() {
                             sleep(limits::PUSH_RETRY_FIRST).await;

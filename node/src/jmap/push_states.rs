@@ -25,8 +25,8 @@ impl States {
     /// Returns each type with its state. Add new types only at the end, because subscriptions store
     /// [`Self::hashes`] in this order.
     fn by_type(&self) -> [(&'static str, String); 4] {
-        // This state is the number of UIDs assigned so far. It grows with each new message, but does not
-        // change with flags (RFC 8621 §1.5).
+        // The state of `EmailDelivery` is the number of UIDs assigned so far. It grows with each new message,
+        // but stays the same when flags change (RFC 8621 §1.5).
         let mailboxes = EmailState::decode(&self.email).unwrap_or_default().mailboxes;
         let added: u64 = mailboxes.iter().map(|mailbox| u64::from(mailbox.uid_next.saturating_sub(1))).sum();
         [

@@ -33,8 +33,8 @@ struct Keys {
 ///
 /// - Password: the hash changes with the password or the second-factor setting.
 /// - App password: the hash is constant. The server checks separately whether the app password still exists.
-/// - Token: the hash changes when the account's sessions are ended. The identity provider does not report
-///   revoked tokens.
+/// - Token: the hash changes when the account's sessions are ended. The revocation of a single token cannot
+///   be detected, because the identity provider does not report it.
 pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
     let text = match credential {
         Credential::Password | Credential::TemporaryPassword => {
@@ -240,8 +240,8 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
     }
 }
 
-/// Applies a patch, all or nothing. Returns the properties that the server has chosen. If the patch verifies
-/// the subscription, pushes begin with the changes after `states`.
+/// Applies a patch, all or nothing. Returns the properties that the server has set to a value other than the
+/// requested one. If the patch verifies the subscription, pushes begin with the changes after `states`.
 fn apply(
     one: &mut PushSubscription,
     patch: &Value,

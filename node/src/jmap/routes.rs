@@ -1,8 +1,8 @@
 //! The HTTP side of JMAP: logins, the session object, requests, files and events.
 //!
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider
-//! (Bearer). Pages of other sites may send requests too (CORS). This is safe because JMAP does not
-//! authenticate by cookie, and such pages do not know the password.
+//! (Bearer). Web pages of any origin may send requests (CORS). This is safe because JMAP does not
+//! authenticate by cookie: a page can log in only if it knows the password or token.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -421,8 +421,8 @@ async fn open_socket(
         );
     };
     let base = base(&context, is_public, headers);
-    // A browser sends its stored password for this server with a WebSocket handshake, even if another site
-    // opens the WebSocket. Other cross-site requests carry no password. So the origin must be checked here.
+    // The origin must be checked here, because CORS does not apply to WebSockets. A browser adds its stored
+    // password for this server to the handshake, even if another site opens the WebSocket.
     if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
         return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
     }

@@ -7,7 +7,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::folders::Folders;
 
-/// First octet of an encoded state. It identifies the encoding, so that another kind of state is not misread.
+/// First octet of an encoded state. It identifies the kind of state, so that one kind is never decoded as
+/// another.
 const EMAIL: u8 = 1;
 const MAILBOX: u8 = 2;
 

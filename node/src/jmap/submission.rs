@@ -1,6 +1,6 @@
 //! `EmailSubmission/set` and the other `EmailSubmission` methods (RFC 8621 §7): sends messages as port 587
-//! does, with the same rights and limits. A submission is final at once and no object is stored for it;
-//! delivery reports arrive by mail.
+//! does, with the same rights and limits. A submission cannot be cancelled (`undoStatus` is always `final`),
+//! and no object is stored for it. Delivery reports arrive by mail.
 
 use std::collections::HashMap;
 
