@@ -7,7 +7,8 @@ use super::reply::ErrorView;
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
-/// An account to create: one line of the file that the command line reads.
+/// An account to create. In an import with the command-line tool, each line of the input file describes one
+/// such account.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportedAccountView {

@@ -10,7 +10,7 @@ use super::queue::CountsView;
 pub struct RegionView {
     /// Region of the node; `null` if its configuration names none.
     pub region: Option<String>,
-    /// Region of the voters.
+    /// Region that contains the cluster's voting nodes.
     pub primary_region: Option<String>,
     /// State of the node as part of a backup region; `null` in the primary region.
     pub backup: Option<BackupView>,
@@ -42,8 +42,8 @@ pub struct BackupView {
 /// A standby's own copy of all message bodies.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct BodyCopyView {
-    /// Time since the copy was last complete; `null` until the node has compared all objects once since it
-    /// started.
+    /// Time since the copy was last complete; `null` after the node starts, until its first comparison of all
+    /// objects has finished.
     pub age_seconds: Option<u64>,
     /// Objects that are not copied yet. While a comparison runs, this number may be too low.
     pub waiting_objects: u64,
@@ -85,7 +85,8 @@ pub struct MergeView {
     pub queued: MergedCountsView,
     /// The mailboxes that received messages in the former primary region, at most 10,000.
     pub mailboxes: Vec<MergedMailboxView>,
-    /// Accounts that do not exist here, at most 10,000. Their messages stay in the data folder.
+    /// Accounts that do not exist here, at most 10,000. Their messages stay in the data folder of the former
+    /// primary region.
     pub missing_accounts: Vec<MissingAccountView>,
 }
 

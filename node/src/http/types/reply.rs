@@ -1,4 +1,5 @@
-//! Parts of many replies: errors, progress, empty results, and the proof of the token.
+//! Parts of many replies: errors, progress, empty results, and the proof that the server knows the admin
+//! token.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -50,8 +50,8 @@ pub struct RoleView {
     #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
     /// Whether the account may set passwords and forwarding addresses of other accounts, which lets it read
-    /// their mail. If a request omits this field, an existing role keeps its value. A new role then gets this
-    /// right only if the caller has it.
+    /// their mail. If a request omits this field, an existing role keeps its current setting, and a new role
+    /// gets this right only if the caller also has the right.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mail_access: Option<bool>,
 }

@@ -41,9 +41,9 @@ pub struct ShareChange {
     pub rights: Rights,
 }
 
-/// Result of a repair.
+/// Result of repairing an account's access control lists.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SharesRepaired {
-    /// Entries of deleted accounts that were removed.
+    /// Number of entries that were removed because they referred to deleted accounts.
     pub removed: usize,
 }

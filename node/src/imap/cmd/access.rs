@@ -49,9 +49,9 @@ impl CommandContext<'_> {
             Some(address) => self.context.directory.account_by_address(&address).await?,
             None => None,
         };
-        // Each mailbox has only one valid name. The name of another account's mailbox must start with the
-        // namespace prefix that fits that account: one for shared mailboxes, one for other users. The
-        // user's own mailboxes must be named without a prefix.
+        // Each mailbox has only one valid name. The name of another account's mailbox must start with
+        // `Shared` if that account is a shared mailbox, and with `Other Users` otherwise. The user's own
+        // mailboxes must be named without a prefix.
         let is_right = |owner: &Arc<Account>| {
             owner.id != self.user() && !name.is_empty() && text.starts_with(root(owner))
         };

@@ -27,7 +27,7 @@ pub(crate) struct AppendTarget {
     flags: FlagMask,
     /// Whether the target is the Sent folder of a shared mailbox.
     is_shared_sent: bool,
-    /// The message of the open mailbox that is replaced.
+    /// For REPLACE, the UID of the message to replace. That message is in the open mailbox.
     replaces: Option<Uid>,
 }
 
@@ -127,7 +127,7 @@ pub(crate) async fn run(
     let seen = if target.has_own_seen { own_seen::take_seen(&mut messages) } else { Vec::new() };
     let limits = call.quota_of(account).await?;
     let store = &call.context.store;
-    // From here on the server is responsible for the messages: they are durable when these calls return.
+    // Once `replace` or `append` succeeds, the messages are durable and the server is responsible for them.
     let appended = match (replaces, messages.pop()) {
         (Some(uid), Some(message)) => {
             let open = call.session.selected().mailbox;

@@ -140,8 +140,9 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Determines which messages below `uid_next` are recent in this session. After EXAMINE, the messages
-    /// stay recent for other sessions.
+    /// Determines which messages below `uid_next` are recent in this session. A read-write session claims
+    /// these messages, so that they are not recent in other sessions. A read-only session, as after EXAMINE,
+    /// does not claim them.
     pub(crate) async fn claim_recent(&mut self, uid_next: u32) {
         if self.session.enabled.rev2 {
             return;

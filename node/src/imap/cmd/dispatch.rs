@@ -14,8 +14,8 @@ use crate::imap::session::selected::Expunges;
 
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
-// The future is boxed for two reasons. Idle connections stay small, and all callers share one copy of the
-// machine code, so that `warm_up` loads the code that clients run.
+// The future is boxed for two reasons. First, an idle connection needs no memory for it. Second, all callers
+// share one copy of the machine code, so `warm_up` pages in the same code that later runs for clients.
 #[inline(never)]
 pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
     Box::pin(run_with_updates(call, command))
@@ -41,11 +41,11 @@ async fn run_with_updates(call: &mut CommandContext<'_>, command: Command) -> Co
 }
 
 /// Returns which updates of the mailbox are sent after the command; `None` means that no updates are sent.
-/// UID commands get no EXPUNGE responses. RFC 9051 §7.5.1 would allow them, but pipelining clients do not
-/// expect them.
+/// The UID forms of FETCH, STORE and the search commands get no EXPUNGE responses. RFC 9051 §7.5.1 would
+/// allow these responses, but pipelining clients do not expect them.
 fn updates_after(command: &Command) -> Option<Expunges> {
     match command {
-        // These commands send the updates themselves, or change the open mailbox.
+        // These commands send the updates themselves, or change which mailbox is open.
         Command::Noop | Command::Check | Command::Select { .. } | Command::Close | Command::Unselect => None,
         Command::Fetch(_) | Command::Store(_) => None,
         Command::Search(_) | Command::MultiSearch(_) | Command::Sort(_) | Command::Thread(_) => None,

@@ -17,7 +17,7 @@ pub(super) fn run(call: &mut CommandContext<'_>, names: &[String]) -> CommandRes
                 enabled.push("CONDSTORE");
             }
             "QRESYNC" if !call.session.enabled.qresync => {
-                // Each of these extensions enables CONDSTORE too (RFC 7162 §3.2.3).
+                // Enabling QRESYNC enables CONDSTORE too (RFC 7162 §3.2.3).
                 call.enable_condstore();
                 call.session.enabled.qresync = true;
                 enabled.push("QRESYNC");

@@ -75,7 +75,8 @@ async fn respond(call: &mut CommandContext<'_>, command: &MultiSearch, found: &U
     answer.extended(call, returns).await
 }
 
-/// Returns the mailboxes that the user may read, in the order of their names.
+/// Returns the mailboxes that match `sources` and that the user may read, in the order of their names.
+/// Ignores `SearchSource::Selected`.
 async fn mailboxes(
     call: &CommandContext<'_>,
     sources: &[SearchSource],

@@ -1,5 +1,5 @@
-//! NAMESPACE (RFC 9051 §6.3.10): the user's own mailboxes have no prefix. Mailboxes of other users and of
-//! teams have a prefix.
+//! NAMESPACE (RFC 9051 §6.3.10): the user's own mailboxes have no prefix. Mailboxes of other users have the
+//! prefix `Other Users/`, and shared mailboxes have the prefix `Shared/`.
 
 use super::context::CommandContext;
 use crate::imap::codec::writer;

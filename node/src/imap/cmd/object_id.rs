@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 pub(super) use sterna_gateway::message::mailbox_id as mailbox;
 use sterna_storage::mailstore::MessageMetadata;
 
-/// Returns the EMAILID. Copies of a message have the same id; messages that differ in any immutable property
-/// have different ids. For example, the copies for two recipients share a body, but have different ids
-/// because their local headers differ.
+/// Returns the EMAILID. Copying a message keeps its id. Messages that differ in any immutable property have
+/// different ids. For example, when one mail is delivered to two recipients, the two messages share a body,
+/// but have different ids because their local headers differ.
 pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
     let mut id = String::from("M");
     hex(&mut id, &email_octets(record, local_header));

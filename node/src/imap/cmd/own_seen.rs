@@ -27,8 +27,9 @@ impl From<&FoundMailbox> for Target {
     }
 }
 
-/// Creates the user's own `\Seen` flags for the mailbox before messages are added. Otherwise, marking the
-/// first new message as seen would make all other messages unseen.
+/// Initializes the user's own `\Seen` flags from the mailbox's common flags, before messages are added.
+/// Without this step, the user's flags would start empty when the first new message is marked as seen, and
+/// all other messages would become unseen.
 pub(super) async fn prepare(call: &CommandContext<'_>, target: Target) -> CommandResult<()> {
     if target.has_own_seen {
         call.context.store.open_with_own_seen(target.mailbox, call.user()).await?;

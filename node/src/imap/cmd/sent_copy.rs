@@ -1,5 +1,5 @@
-//! Detects duplicates of mail that a member sends in the name of a shared mailbox. The server already stores
-//! a copy in that mailbox's Sent, so the copy that the mail program appends would be a duplicate.
+//! Detects duplicates of sent mail. When a user sends mail in the name of a shared mailbox, the server stores
+//! a copy in that mailbox's Sent folder, so the copy that the mail program appends would be a duplicate.
 
 use bytes::Bytes;
 use sterna_gateway::message::Summary;

@@ -1,5 +1,5 @@
 //! SORT and UID SORT (RFC 5256, RFC 5957, RFC 5267 §3). Sorts by precomputed ranks, which a `Column` stores
-//! for each sort key. It never reads the messages.
+//! for each sort key. The sorting itself reads no messages.
 
 use std::sync::Arc;
 

@@ -156,8 +156,8 @@ impl Builder {
 
     /// Makes `parent` the parent of `child`, unless that creates a loop. `child` must not have a parent yet.
     fn link(&mut self, children: &mut [u32], parent: u32, child: u32) {
-        // Replies usually follow the message that they answer. Then `child` has no children yet and cannot be
-        // an ancestor, so the search for a loop is skipped.
+        // Replies usually follow the message that they answer. In that case `child` has no children yet and
+        // cannot be an ancestor of `parent`, so the search for a loop is skipped.
         let is_loop = parent == child || children[child as usize] > 0 && self.may_descend(parent, child);
         if !is_loop {
             self.parents[child as usize] = parent;
