@@ -240,8 +240,8 @@ struct LookupArguments {
     ids: Vec<String>,
 }
 
-/// Runs `Blob/lookup`. A file belongs to at most one Email, because an attachment has a different identifier
-/// in each message.
+/// Runs `Blob/lookup`. A file belongs to at most one Email, because the same attachment in two messages has
+/// two different identifiers.
 pub(super) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
     let LookupArguments { type_names, ids } = arguments(given)?;
     if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {

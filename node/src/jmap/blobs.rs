@@ -165,7 +165,7 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
-    /// Finds the stored message for a file. The file is that whole message, or one of its parts.
+    /// Returns the metadata of the message or upload that contains the file; `None` if there is none.
     pub(super) async fn record(&self, id: &BlobId) -> Result<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {

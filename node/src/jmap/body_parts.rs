@@ -127,7 +127,7 @@ fn named(parameters: &[Parameter<'_>], name: &str) -> Option<String> {
 }
 
 /// Returns the size of a part's content. For base64, the size is computed from the encoded length, and may be
-/// two octets too large. For quoted-printable, the encoded size is returned.
+/// up to two octets too large. For quoted-printable, the encoded size is returned.
 fn content_octets(part: &Part<'_>) -> u64 {
     match part.encoding {
         Encoding::Base64 => part.octets().saturating_sub(2 * part.lines) / 4 * 3,

@@ -31,8 +31,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> C
     let mut separator = " ";
     for batch in first..=last.min(known.len().div_ceil(size)) {
         let newest = known.len() - (batch - 1) * size;
-        // The ranges leave no gaps: each one ends just above the highest UID of the next, older range. The
-        // last range ends at UID 1.
+        // The ranges leave no gaps: the lowest UID of a range is one above the highest UID of the next older
+        // range. The oldest range extends down to UID 1.
         let (high, low) = (uid_at(newest), uid_at(newest.saturating_sub(size)) + 1);
         writer::text(call.out.buffer, format_args!("{separator}{high}:{low}"));
         separator = ",";

@@ -85,7 +85,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Parses the syntax that closes a literal after its octets.
+    /// Parses the `)` that follows a literal in the form `UTF8 (…)`. Reads nothing after a plain literal.
     fn literal_end(&mut self, form: LiteralForm) -> Parse<()> {
         match form {
             LiteralForm::Plain => Ok(()),

@@ -104,7 +104,7 @@ pub enum Command {
     SetAcl {
         /// Mailbox to share.
         mailbox: RawName,
-        /// User that the entry names.
+        /// User to which the ACL entry applies.
         identifier: String,
         /// The rights. A leading `+` adds them, and a leading `-` removes them.
         rights: String,
@@ -113,7 +113,7 @@ pub enum Command {
     DeleteAcl {
         /// Mailbox that was shared.
         mailbox: RawName,
-        /// User that the entry names.
+        /// User to which the ACL entry applies.
         identifier: String,
     },
     /// `GETACL`.
@@ -298,7 +298,7 @@ pub enum LiteralForm {
 /// `NOTIFY SET`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct NotifyRequest {
-    /// Whether the client wants the status of the mailboxes at once.
+    /// Whether the client wants an initial STATUS response for each mailbox.
     pub status: bool,
     /// Requested events for the open mailbox; `None` if the client wants no such events.
     pub selected: Option<SelectedEvents>,
@@ -313,7 +313,7 @@ pub struct NotifyRequest {
 pub struct SelectedEvents {
     /// `SELECTED-DELAYED`: expunged messages are reported only during commands that allow EXPUNGE responses.
     pub is_delayed: bool,
-    /// Whether to report new flags.
+    /// Whether to report flag changes.
     pub flags: bool,
     /// Data items to send for each new message.
     pub items: Vec<FetchItem>,

@@ -1,12 +1,12 @@
 //! Finds the end of each command in the input: lines and literals (RFC 9051 §4.3, RFC 7888). Does no I/O, and
-//! never allocates memory for a literal size that was only announced.
+//! never allocates memory for a literal before its octets arrive.
 
 use super::command::AppendArguments;
 use super::cursor::{Cursor, SyntaxError};
 use super::parse;
 use crate::limits;
 
-/// Start of a literal at the end of a line: `{42}`, `{42+}`, `~{42}` or `~{42+}`.
+/// The announcement of a literal at the end of a line: `{42}`, `{42+}`, `~{42}` or `~{42+}`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiteralHead {
     /// Length of the literal.
@@ -52,7 +52,7 @@ pub enum Frame {
         /// The literal, which may have to be read and dropped.
         literal: LiteralHead,
     },
-    /// The command exceeds the limit.
+    /// The command exceeds the length limit.
     TooLong {
         /// Start of the line that exceeds the limit. The command may continue after that line with literals.
         line: usize,
@@ -142,7 +142,7 @@ fn literal_head(line: &[u8]) -> Option<(usize, LiteralHead)> {
     literal_opening(line.strip_suffix(b"\r\n")?)
 }
 
-/// Like `literal_at_end`, but also returns the position of the literal in the line.
+/// Like `literal_at_end`, but also returns the position of the announcement in the line.
 pub fn literal_opening(line: &[u8]) -> Option<(usize, LiteralHead)> {
     let inner = line.strip_suffix(b"}")?;
     let (inner, synchronizing) = match inner.strip_suffix(b"+") {

@@ -17,7 +17,8 @@ pub struct Tagged {
     pub known: bool,
 }
 
-/// Parses a command with its literals and final CRLF. An APPEND is parsed only up to its message literal.
+/// Parses a command with its literals and final CRLF. For an APPEND or REPLACE that has a message literal,
+/// use [`append`] instead.
 pub fn command(octets: &[u8]) -> Tagged {
     let Some(line) = octets.strip_suffix(b"\r\n") else {
         let tag = tag(&mut Cursor::new(octets)).ok();

@@ -53,7 +53,7 @@ pub enum SearchKey {
     Sequence(SequenceSet),
     /// `UID`.
     Uid(SequenceSet),
-    /// `SEEN`, `UNSEEN` and the like.
+    /// `SEEN`, `DELETED` and the like. `UNSEEN` is parsed as `NOT SEEN`.
     System(SystemFlag),
     /// `KEYWORD`.
     Keyword(Keyword),

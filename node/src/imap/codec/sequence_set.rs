@@ -43,7 +43,8 @@ pub enum SequenceSet {
 
 impl SequenceSet {
     /// Resolves the ranges to a set, with `last` for `*`. `$` resolves to an empty set. In an empty mailbox
-    /// `last` is 0, and ranges with `*` are empty. Message sequence numbers use the same set type as UIDs.
+    /// `last` is 0, and ranges with `*` are empty. The result is a `UidSet` even if the numbers are message
+    /// sequence numbers.
     pub fn resolve(&self, last: u32) -> UidSet {
         let Self::Ranges(ranges) = self else { return UidSet::new() };
         let is_open = |(first, second): &&(SequenceNumber, SequenceNumber)| {

@@ -27,7 +27,7 @@ pub struct SortCriterion {
 pub enum SortKey {
     /// Internal date.
     Arrival,
-    /// Mailbox of the first Cc address.
+    /// Local part (`addr-mailbox`) of the first Cc address.
     Cc,
     /// Date field.
     Date,
@@ -35,13 +35,13 @@ pub enum SortKey {
     DisplayFrom,
     /// Display name of the first To address, or the address itself if it has no name.
     DisplayTo,
-    /// Mailbox of the first From address.
+    /// Local part (`addr-mailbox`) of the first From address.
     From,
     /// Size in octets.
     Size,
     /// Base subject.
     Subject,
-    /// Mailbox of the first To address.
+    /// Local part (`addr-mailbox`) of the first To address.
     To,
 }
 

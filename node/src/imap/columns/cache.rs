@@ -27,9 +27,9 @@ pub(in crate::imap) struct ColumnKey {
 /// The columns that the sessions of this node have used recently.
 pub struct ColumnCache {
     columns: Cache<ColumnKey, Arc<Column>>,
-    /// Hashes identifiers and subjects for THREAD. The hash keys are random, so that a sender cannot craft a
-    /// collision. Among a million messages with ten references each, the probability of any collision is one
-    /// in 300,000.
+    /// The hasher that THREAD uses for message identifiers and subjects. Its seed is random, so that a sender
+    /// cannot craft a collision. Among a million messages with ten references each, the probability of any
+    /// collision is one in 300,000.
     pub(in crate::imap) hashes: RandomState,
 }
 

@@ -1,6 +1,6 @@
 //! Receives the messages of APPEND and REPLACE. The command is checked before the client sends each message.
 //! The message is read into memory, which counts against the node's memory budget. Bare LFs are replaced by
-//! CR LF. Finally, all messages are passed to the command.
+//! CR LF, except in a literal8. Finally, all messages are passed to `cmd::append`.
 
 use bytes::{Buf as _, Bytes};
 use sterna_gateway::metrics;
@@ -39,7 +39,7 @@ impl ImapConnection {
     ) -> Result<(), CloseReason> {
         self.check_account().await?;
         let mut options = head.options.clone();
-        // The reservations account for the memory that the staged bodies still use.
+        // `held` keeps a reservation for the memory that each message still uses after `stage`.
         let (mut messages, mut held, mut octets) = (Vec::new(), Vec::new(), 0);
         loop {
             let admitted = match self.session.state() {

@@ -19,8 +19,8 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
-    /// Receives the parts of the message. `urls` are the URLs that precede the first TEXT part. The client
-    /// has already announced the literal of that TEXT part.
+    /// Receives the parts of the message. `urls` are the URLs that precede the first TEXT part. `literal` is
+    /// the announcement of that TEXT part, or `None` if the message has no TEXT part.
     pub(super) async fn compose(
         &mut self,
         tag: &str,
@@ -96,8 +96,8 @@ impl ImapConnection {
         part.read(message).await
     }
 
-    /// Reads and drops the rest of the command, starting at a literal that was not accepted. A client that
-    /// waits for `+` sends nothing more.
+    /// Reads and drops the rest of the command, starting at a literal that was not accepted. If the literal
+    /// is synchronizing, there is nothing to read: the client sends no more of the command without a `+`.
     pub(super) async fn skip_parts(&mut self, literal: Option<LiteralHead>) -> Result<(), CloseReason> {
         match literal.filter(|literal| !literal.synchronizing) {
             Some(literal) => {

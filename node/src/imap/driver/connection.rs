@@ -138,7 +138,7 @@ impl ImapConnection {
                         self.flush().await?;
                     }
                     if !self.input.is_empty() {
-                        // Yield to other sessions between pipelined commands, however long each takes.
+                        // Yield to other sessions after every pipelined command, even a fast one.
                         tokio::task::yield_now().await;
                     }
                 }
@@ -294,8 +294,8 @@ impl ImapConnection {
             Command::Append(arguments) => Box::pin(self.append(tag, arguments, None)).await,
             Command::Compress => Box::pin(self.compress(tag)).await,
             Command::Unauthenticate => self.unauthenticate(tag),
-            // Unlike the futures of the other commands, the future of IDLE is not boxed. Idle connections
-            // wait here, and the future is small, so their task stays small.
+            // Other commands box their futures to keep the connection's task small. The future of IDLE, in
+            // which idle connections wait, is small enough without a box.
             Command::Idle => self.idle(tag).await,
             command => {
                 let (class, started) = (command.class(), Instant::now());

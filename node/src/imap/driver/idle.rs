@@ -146,7 +146,7 @@ pub(super) async fn until(time: Option<Instant>) {
     }
 }
 
-/// Waits until the view may have changed. Waits forever if there is no view.
+/// Waits until the node's view of the open mailbox may have changed. Waits forever if `changes` is `None`.
 pub(super) async fn changed(changes: &mut Option<watch::Receiver<u64>>) {
     match changes {
         Some(receiver) => {

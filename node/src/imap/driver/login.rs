@@ -101,8 +101,8 @@ impl ImapConnection {
                         tag,
                         Ok(StatusResponse::no("LIMIT", "The account has too many connections")),
                     )?;
-                    // If the connection stayed open, it would occupy a slot that is reserved for other
-                    // accounts.
+                    // Part of the connection limit for the client's address is reserved for other accounts.
+                    // If this connection stayed open, it would use that reserve.
                     return Err(bye("Too many connections"));
                 }
                 tracing::info!(peer = %self.connection.peer, account = %account.address, "IMAP login");

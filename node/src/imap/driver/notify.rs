@@ -21,8 +21,8 @@ impl ImapConnection {
         deadline: Instant,
         waiting: Waiting,
     ) -> Result<(), CloseReason> {
-        // The watches are moved out of `self`. They are awaited together with a read from the connection, and
-        // that read borrows `self`.
+        // The watches are awaited together with a read from the connection. That read borrows `self`, so the
+        // watches are moved out of `self` first.
         let mut watches = self.watches.take().map(|kept| kept.into_inner()).unwrap_or_default();
         let waited = self.notify_until_input(&mut watches, deadline, waiting).await;
         self.watches = Some(Box::new(Mutex::new(watches)));

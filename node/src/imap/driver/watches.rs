@@ -1,5 +1,5 @@
-//! The watches that detect changes in the mailboxes that a client has named in NOTIFY. The connection keeps
-//! them between commands. Each watch fires once, and must then be set again.
+//! Detects changes in the mailboxes that a client has named in NOTIFY, by setting watches in the store. The
+//! connection keeps the watches between commands. Each watch fires once, and must then be set again.
 
 use std::collections::HashSet;
 use std::time::Duration;

@@ -10,8 +10,8 @@ use sterna_storage::types::{AccountId, MailboxId};
 
 use crate::limits;
 
-/// Caches one UID per mailbox, its mark. All messages below the mark were already reported to a session as
-/// recent.
+/// Caches a mark for each mailbox. The mark is a UID: all messages with lower UIDs were already reported to a
+/// session as recent.
 #[derive(Debug, Default)]
 pub struct RecentMarks(Mutex<HashMap<(AccountId, MailboxId), u32>>);
 

@@ -25,7 +25,7 @@ pub struct Selected {
     pub acl_revision: u64,
     /// The node's live view of the mailbox, as the user sees it.
     pub view: UserView,
-    /// Signals changes of the mailbox. While this receiver exists, the view also follows the commits of other
+    /// Signals changes of the mailbox. While this receiver exists, `view` also follows the commits of other
     /// nodes.
     pub updates: watch::Receiver<u64>,
     /// The snapshot that the client knows. Every sequence number that the client uses is a position in this
@@ -68,8 +68,8 @@ impl Selected {
     }
 
     /// Makes `newer` the client's view and appends the untagged responses for the changes. Flag changes are
-    /// left out, because there may be very many of them. Returns the sequence numbers of messages with new
-    /// flags. The caller reports these messages with [`Self::write_change`].
+    /// left out, because there may be very many of them. Returns the sequence numbers of messages with
+    /// changed flags. The caller reports these messages with [`Self::write_change`].
     #[must_use]
     pub fn advance(&mut self, newer: &Arc<Snapshot>, telling: UpdateOptions, out: &mut Vec<u8>) -> Vec<u32> {
         if Arc::ptr_eq(&self.client_view, newer) {

@@ -218,7 +218,7 @@ proptest! {
 #[test]
 fn long_chains_are_threaded_quickly() {
     const MESSAGES: usize = 200_000;
-    // Each message replies to the previous message, to the next message, or to the middle of a long thread.
+    // In one mailbox each message replies to the previous message, and in the other to the next message.
     let forward = |at: usize| numbered_message(at, 0, Some(at as u64), &[at.wrapping_sub(1) as u64]);
     let backward = |at: usize| numbered_message(at, 0, Some(at as u64), &[at as u64 + 1]);
     for messages in [(0..MESSAGES).map(forward).collect::<Vec<_>>(), (0..MESSAGES).map(backward).collect()] {
