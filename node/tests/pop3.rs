@@ -2,16 +2,16 @@
 //!
 //! Lines of a transcript:
 //! - `#` begins a comment.
-//! - `C:` is what the client sends, with Rust's escapes.
-//! - `S:` is exactly what the server must send. `S: <TLS>` stands for the TLS handshake, and `S: <close>` for
-//!   the end of the connection.
+//! - `C:` is what the client sends. It may use the escapes `\r`, `\n`, `\\` and `\xNN`.
+//! - `S:` is exactly what the server must send. `S: <TLS>` expects the TLS handshake, and `S: <close>`
+//!   expects the end of the connection.
 //! - `@connection plain|tls|trusted|no-tls` sets the kind of connection.
 //! - `@maildrop N` sets the UIDVALIDITY.
 //! - `@message UID` adds a message with the text of the `M:` lines that follow.
 //! - `@gone UID` removes a message, as another client would.
 //! - `@login ok|wrong|throttled|in-use|unavailable` sets the result of the next logins.
 //! - `@removal ok|fails` sets the result of removing the deleted messages at QUIT.
-//! - `@fill N` appends the letter `x` N times to the next line.
+//! - `@fill N` appends the letter `x` N times to the next `C:` line.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -25,7 +25,8 @@ use sterna_node::pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Sessio
 use sterna_storage::Error;
 use sterna_storage::types::{Uid, UidSet};
 
-/// The server's side of a transcript: the session, and a maildrop in memory in place of the driver.
+/// Plays the server's side of a transcript. It replaces the driver: it runs the session and keeps the
+/// messages in memory.
 struct Player {
     session: Session,
     decoder: LineDecoder,

@@ -150,8 +150,8 @@ impl Client {
 #[tokio::test]
 async fn messages_return_unchanged_and_quit_deletes_them() {
     let server = Server::start(Duration::from_secs(600)).await;
-    // The message is larger than both a body frame and the staging limit. Its dots occur at every position
-    // relative to the end of a chunk.
+    // The message spans several frames of the body store, and exceeds `staging_octets`, so it is stored as an
+    // object of its own. Its dots occur at every position relative to the end of a chunk.
     let large: Vec<u8> = (0..40_000).flat_map(|line| format!("..{line}\r\n.\r\n").into_bytes()).collect();
     let large = [b"Subject: large\r\n\r\n", large.as_slice()].concat();
     server.deliver(&large).await;

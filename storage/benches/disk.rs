@@ -2,8 +2,8 @@
 //! compaction: `cargo bench -p sterna-storage --bench disk -- [messages] [octets each] [tasks]`.
 //!
 //! Bodies are random octets, so compression has no effect. The numbers come from the kernel, which counts the
-//! pages that each thread dirties. A page that is synced twice therefore counts twice. The file system's own
-//! journal is not included.
+//! pages that each thread dirties. A page that is dirtied again after a sync therefore counts twice. The file
+//! system's own journal is not included.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]
@@ -120,7 +120,7 @@ async fn main() {
             row(&thread, octets);
         }
     }
-    // Threads that write segments are short-lived.
+    // Threads that write segments are short-lived, so their writes appear only in the total of the process.
     row("threads that ended", ended);
     row("all", all);
     stop.cancel();

@@ -1,5 +1,6 @@
-//! Drives one POP3 session: socket I/O, timeouts, login, and streaming of messages. Output is sent before the
-//! driver waits for the client, so that a slow client delays only its own session.
+//! Drives one POP3 session: socket I/O, timeouts, login, and streaming of messages. The driver sends all
+//! pending output before it waits for more input. A client that reads slowly therefore delays only its own
+//! session.
 
 use std::io;
 use std::sync::Arc;
@@ -178,8 +179,8 @@ impl Driver {
     }
 
     /// Waits for input without holding a buffer; returns whether the session continues. At the deadline the
-    /// session ends without a reply (RFC 1939 §3). The deadline takes priority over waiting input, so a
-    /// client cannot avoid the login timeout by sending commands without pause.
+    /// session ends without a reply (RFC 1939 §3). The deadline applies even if input is ready to be read, so
+    /// a client cannot avoid the login timeout by sending commands without pause.
     async fn receive(&mut self) -> io::Result<bool> {
         if Instant::now() >= self.deadline {
             return Err(io::ErrorKind::TimedOut.into());
@@ -208,8 +209,8 @@ impl Driver {
         }
     }
 
-    /// Runs a step. The futures of the steps are boxed to save memory. A session's task takes as much memory
-    /// as its largest future, although most sessions only wait for their client.
+    /// Runs a step. The futures of the steps are boxed to save memory. Otherwise each session's task would
+    /// always be as large as the largest of these futures, although most sessions only wait for their client.
     async fn take(&mut self, step: Step) -> io::Result<Flow> {
         match step {
             Step::Continue => {}

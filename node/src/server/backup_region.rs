@@ -177,7 +177,7 @@ pub(super) async fn open_store(
     let settings = BodyStoreConfig {
         single_node: true,
         part_octets: limits::FOLDER_UPLOAD_PART_OCTETS,
-        // A message that was handed over is never read again.
+        // A short delay is enough, because no new read of a body starts after the hand-over.
         deletion_delay: limits::HELD_BODY_DELETION_DELAY,
         ..BodyStoreConfig::default()
     };

@@ -33,8 +33,8 @@ async fn open_section(section: &BodiesSection, data: &Path, is_alone: bool) -> R
     }
     let path = section.folder(data);
     let folder = BodyStore::local_folder(&path).await?;
-    // A configured folder may be a mount point with nothing mounted on it, so its ownership marker is checked
-    // like that of a bucket.
+    // A configured folder may be a mount point with nothing mounted on it. To detect that, the folder gets an
+    // ownership marker, which is checked like the marker of a bucket.
     Ok(match is_alone && section.folder.is_none() {
         true => folder.into(),
         false => Bucket::shared_folder(folder, format!("the folder {}", path.display())),

@@ -17,7 +17,7 @@ use crate::backups::BackupService;
 use crate::cluster::ClusterNode;
 use crate::web_push::PushClient;
 
-/// Resources for sessions that use none of this node's stores.
+/// The resources that sessions need apart from the stores. They are available before the stores open.
 #[derive(Clone)]
 pub struct SessionResources {
     /// Certificates for TLS.
@@ -67,7 +67,7 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
-    /// Returns the parts for sessions that use no stores.
+    /// Returns the resources that sessions need apart from the stores.
     pub fn sessions(&self) -> SessionResources {
         let Self { tls, budget, drain, health, .. } = self.clone();
         SessionResources { tls, budget, drain, health }

@@ -147,7 +147,7 @@ pub(super) struct ListenerOptions {
     /// Maximum connections: in total, and from one source.
     pub(super) permits: (usize, usize),
     /// Whether the listener serves mail clients or mail servers, which may connect through load balancers.
-    /// False for the admin API.
+    /// False for the admin API and the monitoring port.
     pub(super) for_users: bool,
     pub(super) busy: &'static [u8],
 }
@@ -351,7 +351,8 @@ fn bind_imap(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyho
         trusted_networks: config.login.trusted_networks.clone(),
         append_limit_octets: config.smtp.message_octets,
         login_timeout_s: config.limits.login_timeout_seconds,
-        // A client that sends a command every 30 minutes must stay connected.
+        // The configured timeout is 30 minutes by default. One minute is added, so that a client that sends a
+        // command exactly every 30 minutes stays connected.
         idle_timeout_s: config.limits.command_timeout_seconds + 60,
         write_timeout_s: config.limits.write_timeout_seconds,
         search_index: config.search.index,

@@ -43,7 +43,7 @@ async fn begin_day(database: &Database) -> Result<Option<Timestamp>> {
     let begin = database.run(async |tx| {
         let now = tx.now().await?;
         let day = now.as_secs().div_euclid(DAY.as_secs().cast_signed());
-        // The label is part of stored ids: do not rename it.
+        // Do not change this string: ids that are already stored were derived from it.
         let operation = OperationId::derived(&[b"upkeep of mailboxes", &day.to_be_bytes()]);
         let is_first = idempotency::load_result::<()>(tx, operation).await?.is_none();
         if is_first {

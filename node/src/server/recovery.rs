@@ -1,6 +1,7 @@
 //! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
-//! are served, the stores skip all ids that lost commits may have used, and accounts that have lost their
-//! mailboxes get new ones (invariant I2 in docs/architecture.md, `docs/decisions/0015`).
+//! are served, the stores skip all ids that may have been used by the lost commits. Accounts that have lost
+//! their mailboxes also get new mailboxes at that point (invariant I2 in docs/architecture.md,
+//! `docs/decisions/0015`).
 
 use anyhow::bail;
 use sterna_storage::directory::Account;

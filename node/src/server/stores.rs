@@ -35,7 +35,7 @@ pub struct Stores {
     pub queue: Queue,
     /// Domains, accounts, aliases.
     pub directory: Directory,
-    /// Certificates from an authority.
+    /// TLS certificates that are ordered through ACME.
     pub certificates: CertificateStore,
 }
 

@@ -7,9 +7,9 @@ use crate::config::Config;
 use crate::data_folder;
 use crate::limits::CERTIFICATES_INTERVAL;
 
-/// Loads the configured certificates. If none is configured, the default certificate is self-signed and is
-/// created at the first start. An invalid default certificate is an error. Other invalid certificates are
-/// only logged.
+/// Loads the configured certificates. The default certificate is `tls.certificate`. If that is not set, a
+/// self-signed certificate is created at the first start and used instead. An invalid default certificate is
+/// an error. An invalid certificate of a domain is only logged.
 pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
     let data = &config.server.data;
     let files = match (&config.tls.certificate, &config.tls.key) {

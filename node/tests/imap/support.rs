@@ -40,7 +40,7 @@ pub(super) struct Node {
     _folder: tempfile::TempDir,
 }
 
-/// Settings that a transcript's directives change.
+/// Settings of the test node. Most of them correspond to directives in transcripts.
 #[derive(Default)]
 pub(super) struct Setting {
     pub(super) untrusted: bool,

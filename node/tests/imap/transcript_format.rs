@@ -4,7 +4,7 @@
 //! Lines of a transcript:
 //! - `#` begins a comment.
 //! - `C:` is text that the client sends, followed by CR LF. `C+:` is the same without CR LF. The text may use
-//!   Rust's escapes, and `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX.
+//!   the escapes `\r`, `\n` and `\0`. `<UIDVALIDITY>` is replaced by the UIDVALIDITY of INBOX.
 //! - `S:` is exactly what the server must send, except that `<*>` matches anything.
 //! - `C2:` and `S2:` use a second connection, and `C3:` and `S3:` use a third.
 //! - `S: <close>` expects the end of the connection. At `S: <TLS>` the client does a TLS handshake.
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// A parsed file. The fields are its directives.
+/// A parsed transcript: the values of its `@` directives, and its steps.
 pub(super) struct Transcript {
     pub(super) raw: bool,
     pub(super) untrusted: bool,

@@ -12,7 +12,7 @@ use super::page::{compare, row};
 struct Metric {
     kind: &'static str,
     description: String,
-    /// The values that each label has in the series that exist from startup.
+    /// The values of each label. Only the series that are registered at startup are covered.
     labels: BTreeMap<String, BTreeSet<String>>,
 }
 

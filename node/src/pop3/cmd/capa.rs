@@ -1,6 +1,6 @@
 //! CAPA (RFC 2449 §5). The list is the same before and after login, with two exceptions: STLS is listed only
-//! while it can be used (RFC 2595 §4), and login methods are listed only if the connection protects the
-//! password.
+//! while it can be used (RFC 2595 §4), and login methods are listed only if the connection uses TLS or comes
+//! from a trusted network.
 
 use bytes::BytesMut;
 

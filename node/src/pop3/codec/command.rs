@@ -150,7 +150,7 @@ impl<'a> Arguments<'a> {
         Some(argument)
     }
 
-    /// Parses decimal digits; numbers above `u64` become `u64::MAX`.
+    /// Parses decimal digits; a number too large for `u64` becomes `u64::MAX`.
     fn number(&mut self) -> Result<Option<u64>, CommandError> {
         let Some(text) = self.next() else { return Ok(None) };
         if text.is_empty() || !text.bytes().all(|octet| octet.is_ascii_digit()) {

@@ -40,7 +40,7 @@ pub fn err(output: &mut BytesMut, code: Option<ResponseCode>, text: impl Display
     write!(output, "-ERR {code}{text}\r\n").expect("writing to memory cannot fail");
 }
 
-/// Ends a multi-line reply. Its last line must be complete.
+/// Ends a multi-line reply. The caller must already have ended the last line with CRLF.
 pub fn terminate(output: &mut BytesMut) {
     output.extend_from_slice(b".\r\n");
 }

@@ -61,8 +61,8 @@ impl Session {
         Self { facts, state: State::Authorization { user: None }, errors: 0, failed_logins: 0 }
     }
 
-    /// Processes one line. Must not be called before the driver has reported the result of [`Step::LogIn`] or
-    /// [`Step::Update`].
+    /// Processes one line. If this returns [`Step::LogIn`] or [`Step::Update`], the driver must report the
+    /// result of that step before it passes another line.
     pub fn handle(&mut self, line: &Line, output: &mut BytesMut) -> Step {
         let Line::Complete(line) = line else {
             self.cancel_auth();

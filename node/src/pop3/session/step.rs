@@ -14,7 +14,8 @@ pub enum Step {
     StartTls,
     /// Verify the credentials, lock and open the maildrop, then call
     /// [`Session::login_succeeded`](super::Session::login_succeeded) or
-    /// [`Session::login_failed`](super::Session::login_failed).
+    /// [`Session::login_failed`](super::Session::login_failed). If the SASL exchange needs another
+    /// challenge, instead call [`Session::login_continues`](super::Session::login_continues).
     LogIn(Credentials),
     /// Call [`Session::list`](super::Session::list) until it returns false, sending the output in between.
     List(Listing),
