@@ -184,8 +184,8 @@ fn even_voters(config: &Config) -> Option<String> {
         .then(|| format!("cluster.voters names {count} nodes: {} tolerate just as many failures", count - 1))
 }
 
-/// Returns a warning if the deletion delay is too short for backups: bodies could be deleted while a backup
-/// from the last 30 days still needs them.
+/// Returns a warning if `bodies.grace_seconds`, the delay before unreferenced bodies are deleted, is too
+/// short for backups. Bodies could then be deleted while a backup from the last 30 days still needs them.
 fn short_grace(config: &Config) -> Option<String> {
     let given = config.bodies.grace_seconds.filter(|given| *given < SEPARATE_GRACE_SECONDS)?;
     config.has_separate_bodies().then(|| {
@@ -330,7 +330,7 @@ fn level(text: &str) -> Option<InvalidSetting> {
     parsed.err().map(|error| ("log.level", format!("{text:?}: {error}")))
 }
 
-/// Returns the settings with listen addresses for clients and other mail servers.
+/// Returns the key and the listen addresses of each listener that serves clients or other mail servers.
 fn client_listeners(config: &Config) -> [(&'static str, &Vec<SocketAddr>); 11] {
     [
         ("smtp.mx", &config.smtp.mx),

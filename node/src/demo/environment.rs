@@ -75,7 +75,8 @@ impl Folder {
             None => std::env::temp_dir().join(format!("sterna-demo-{}", std::process::id())),
         };
         if is_temporary {
-            // The folder must not exist yet, because any user can write to the temporary folder.
+            // Fails if the folder exists already. All users can write to the system's temporary folder, so an
+            // existing folder could belong to another user.
             fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         } else {
             fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
@@ -123,7 +124,7 @@ impl DemoServer {
         self.folder.join("ca.pem")
     }
 
-    /// Returns one of the server's ports, for clients.
+    /// Returns the endpoint at which a client reaches this port of the server.
     pub(super) fn endpoint(&self, port: u16) -> Endpoint {
         Endpoint { address: format!("127.0.0.1:{port}"), authority: Some(self.authority()) }
     }

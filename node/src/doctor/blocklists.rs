@@ -26,7 +26,7 @@ pub(super) async fn check_listings(
     join_all(checks).await
 }
 
-/// Checks the first addresses of the networks in `outbound.public_addresses`.
+/// Checks the first [`DOCTOR_NETWORK_ADDRESSES`] addresses of each network in `outbound.public_addresses`.
 pub(super) async fn check_networks(
     resolver: &Resolver,
     lists: &[BlocklistConfig],

@@ -107,7 +107,8 @@ impl Checker {
     }
 
     /// Checks mail hosts from the point of view of other mail servers and of mail programs. The first host
-    /// belongs to the primary region.
+    /// must belong to the primary region. It is also checked as the host for mail programs, unless
+    /// `public.host_name` is set.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let Some(first) = hosts.first() else { return Vec::new() };
@@ -133,7 +134,8 @@ impl Checker {
         let checks = join_all(hosts.iter().map(|host| self.host(host, tls.as_ref().ok())));
         let (mut findings, ports) = tokio::join!(checks, Box::pin(ports));
         match hosts.iter().position(|host| host == client_host) {
-            // The client host is also a mail host, so it already has a finding about its addresses.
+            // The host for mail programs is also a mail host, so the check of that mail host has already
+            // reported any problem with its addresses.
             Some(position) => findings[position].extend(ports.into_iter().filter(|one| one.check != ADDRESS)),
             None => findings.push(ports),
         }

@@ -227,8 +227,9 @@ fn p_tag(text: &[u8]) -> Option<String> {
     Some(value.split_ascii_whitespace().collect())
 }
 
-/// Checks a record that helps mail programs to find their settings. Only the destination is compared, so
-/// address records are accepted in place of the wanted CNAME.
+/// Checks an SRV or CNAME record. Such records lead mail programs to their settings, and other servers to the
+/// MTA-STS policy. A CNAME is compared by the addresses that it resolves to, so A or AAAA records are
+/// accepted in its place.
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');

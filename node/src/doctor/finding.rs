@@ -10,8 +10,8 @@ pub const SERVER: &str = "server";
 /// Name of the check of a host's addresses. The host's other checks depend on this check.
 pub(super) const ADDRESS: &str = "address";
 
-/// Name of the check that is reported when the records that a domain needs cannot be determined. No other
-/// check is then reported for that domain.
+/// Name of the check that is reported if the server cannot determine a domain's required DNS records. No
+/// other check is then reported for that domain.
 pub const RECORDS: &str = "records";
 
 /// Number of hexadecimal digits in an id.
@@ -76,7 +76,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Creates a finding without a cure. Its id is derived from its text.
+    /// Creates a finding without a suggested fix (`cure`). Its id is derived from its text.
     pub fn new(subject: &str, check: &str, state: State, text: impl Into<String>) -> Self {
         let (subject, check, text) = (subject.to_owned(), check.to_owned(), text.into());
         let value = text.clone();

@@ -1,5 +1,6 @@
-//! Compares the findings about a subject, such as a domain, with the findings of the previous run. This
-//! decides which findings persist, and which accepted findings no longer apply.
+//! Compares the findings about a subject, such as a domain, with the findings of the previous run. The
+//! comparison shows which findings have lasted long enough for an alert, and which accepted findings no
+//! longer apply.
 
 use sterna_storage::doctor::{Acceptance, StoredFinding};
 

@@ -97,7 +97,8 @@ async fn clock_offset(server: SocketAddr) -> io::Result<i32> {
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.connect(server).await?;
     let (mut packet, nonce) = ([0; 48], rand::random::<[u8; 8]>());
-    // Version 4, client. The server returns the transmit timestamp as the originate timestamp.
+    // 0x23 means version 4, client mode. The nonce is sent as the transmit timestamp, which the server echoes
+    // as the originate timestamp of its answer.
     packet[0] = 0x23;
     packet[40..].copy_from_slice(&nonce);
     socket.send(&packet).await?;

@@ -10,8 +10,8 @@ use super::host::check_greeting;
 use super::lookup::{addresses, mail_hosts, unknown};
 use crate::http::types::{DnsRecord, RelayTarget};
 
-/// Checks a domain that relays its mail to `target`, the server that has the domain's mailboxes. `wanted`
-/// are the DNS records that this installation needs.
+/// Checks a domain that relays its mail to `target`, the server that has the domain's mailboxes. `wanted` are
+/// the DNS records that direct the domain's mail to this installation.
 pub(super) async fn check_relay(
     resolver: &Resolver,
     domain: &str,

@@ -59,7 +59,8 @@ fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
     findings
 }
 
-/// Compares the newest data format that each node's release can read.
+/// Checks that all nodes support the same data format. Reports each node that runs an older release and so
+/// cannot read the newest format that another node supports.
 pub fn check_versions(nodes: &[Node]) -> Finding {
     let members = || nodes.iter().filter(|node| node.removed.is_none());
     let newest = members().map(|node| node.data_format).max();

@@ -166,7 +166,8 @@ impl Doctor {
         Ok(())
     }
 
-    /// Stores the findings about a subject, and logs the findings that persist and are not accepted.
+    /// Stores the findings about a subject. Logs each finding that has lasted long enough for an alert,
+    /// unless it is accepted.
     async fn record(&self, subject: &str, found: &[Finding], accepted: &[Acceptance]) -> Result<()> {
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
         let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));

@@ -19,7 +19,8 @@ use crate::config::Config;
 
 const HOST: &str = "mx.a.example";
 
-/// Returns the findings that a test has set. Each subject other than [`HOST`] is a domain.
+/// A fake installation that returns the findings that a test has set. Each subject other than [`HOST`] is a
+/// domain.
 #[derive(Default)]
 struct Scripted {
     findings: Mutex<Vec<Finding>>,

@@ -66,7 +66,7 @@ impl TlsClient {
         self.judge(host, &format!("STARTTLS at {at}"), outcome, "senders that require TLS cannot deliver")
     }
 
-    /// Checks the ports at each address of the host that mail programs use.
+    /// Checks each port at each address of `host`, which is the host that mail programs connect to.
     pub(super) async fn check_ports(
         &self,
         resolver: &Resolver,

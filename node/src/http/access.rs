@@ -25,7 +25,7 @@ pub(in crate::http) enum Access {
     /// Administrators of the server, and administrators of the domain of `{address}` in the path.
     /// No administrator can change an account that has rights beyond the administrator's own.
     Address,
-    /// The callers of [`Self::Address`], and the account `{address}` itself.
+    /// The administrators that [`Self::Address`] allows, and the account `{address}` itself.
     Account,
     /// Administrators of the server, the owners of the group `{address}` in the path, and administrators of
     /// that group's domain.

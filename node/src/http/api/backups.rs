@@ -55,7 +55,7 @@ pub(in crate::http) struct RestoreQuery {
     message_id: Option<String>,
     /// Use the last backup made at or before this time, in milliseconds since 1970.
     at: Option<i64>,
-    /// Restore all messages, not only the missing ones, into mailboxes below this one.
+    /// Restore into mailboxes below this mailbox. All messages are then restored, not only the missing ones.
     into: Option<String>,
 }
 
@@ -118,8 +118,8 @@ pub(in crate::http) async fn restore(
     caller: Caller,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Lines<RestoredView>> {
-    // A restore can expose mail: the caller may have created an account at the address of a deleted account,
-    // and would receive that account's mail.
+    // A restore can expose mail. The caller could create a new account at the address of a deleted account,
+    // and then restore the deleted account's mail into the new account.
     caller.require_mail_access()?;
     let backups = service(&admin)?;
     let RestoreQuery { account, folder, message_id, at, into } = query.0;

@@ -138,8 +138,8 @@ fn group(group: &Arc<Group>) -> GroupView {
     }
 }
 
-/// Makes the node a voter of both groups. Returns `503` while the node is still copying the groups' data; the
-/// caller retries.
+/// Makes the node a voter of both Raft groups, `config` and `mail`. Returns `503` while the node is still
+/// copying the groups' data; the caller retries.
 pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let (membership, node) = (membership(&admin)?, NodeId(id.0));
     storing_member(membership, node).await?;
@@ -154,8 +154,8 @@ pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiR
     adding.await.map_err(ApiError::internal)?
 }
 
-/// Makes the node a learner of the directory: it keeps a current replica without a vote. Does nothing if the
-/// node is already a member.
+/// Makes the node a learner of the Raft group `config`: the node keeps a current replica of the directory,
+/// but has no vote. Does nothing if the node already has a replica in that group.
 pub(in crate::http) async fn add_learner(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
     let (membership, node) = (membership(&admin)?, NodeId(id.0));
     storing_member(membership, node).await?;

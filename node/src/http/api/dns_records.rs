@@ -36,7 +36,8 @@ pub(in crate::http) async fn list(
     Ok(Json(records))
 }
 
-/// Returns the records that can be published without being edited first.
+/// Returns the records for a domain or domain alias, without the extra host records that [`list`] adds on
+/// request. Each returned record can be published as it is.
 pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Vec<DnsRecord>>> {
     let domain = load_or_404(&admin, &name.0).await?;
     if !admin.host_name.as_str().contains('.') {

@@ -195,7 +195,7 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
 }
 
-/// Checks the fields of a change that do not depend on the domain.
+/// Validates a change as far as is possible without loading the domain.
 fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> ApiResult<()> {
     let for_server = [
         ("quota_octets", change.quota_octets.is_some()),
@@ -242,8 +242,8 @@ pub(in crate::http) async fn delete(
         return Err(ApiError::invalid(format!("{name} is an alias of the domain {domain}")));
     }
     let guarded = admin.directory.only_if(if_match.0);
-    // If no accounts are to be deleted, the deletion is quick, so an error can be returned as the HTTP
-    // status.
+    // If no accounts are to be deleted, the deletion is quick. It then runs before the response starts, so
+    // that an error can still set the HTTP status.
     if !query.0.accounts {
         let deleted = delete_empty(&admin, &guarded, &name, 0).await?;
         return Ok(progress_response(async move |_| Ok(deleted)));

@@ -155,7 +155,7 @@ fn split(mut octets: Bytes) -> ApiResult<Vec<ReceivedMessage>> {
     Ok(messages)
 }
 
-/// Writes the body of a message. Returns the message, or why it cannot be stored.
+/// Writes a message's text to the body store. Returns the message, or why it cannot be stored.
 async fn prepare(
     admin: &ApiState,
     domain: DomainId,

@@ -19,7 +19,8 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Creates a mailbox and subscribes to it. The request can safely be repeated.
+/// Creates a mailbox, subscribes to it, or does both, as the request specifies. The request can safely be
+/// repeated.
 pub(in crate::http) async fn create(
     admin: Context,
     address: ApiPath<Address>,

@@ -44,7 +44,8 @@ pub(in crate::http) async fn change(
     })?;
     let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
-        // An administrator may have removed the password since the check above.
+        // Checks again: an administrator may have removed the local password in the meantime, so that the
+        // LDAP or SQL password now applies.
         if admin.authenticator.has_external_password(account) {
             return Err(Error::Invalid(EXTERNAL_PASSWORD.into()));
         }
