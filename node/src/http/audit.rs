@@ -46,7 +46,8 @@ fn peer(request: &Request) -> String {
     request.extensions().get::<Client>().map(|client| client.peer.to_string()).unwrap_or_default()
 }
 
-/// Returns the client's `User-Agent`. The command line includes the name of its user in this header.
+/// Returns the client's `User-Agent`. The command-line client puts the name of the operating system user into
+/// this header.
 pub(super) fn client_name(headers: &HeaderMap) -> String {
     let name = headers.get(header::USER_AGENT).and_then(|name| name.to_str().ok()).unwrap_or_default();
     name.chars().take(CLIENT_OCTETS).collect()

@@ -71,7 +71,7 @@ pub(super) async fn prove(
 }
 
 /// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1) against the admin token. Guards the routes that a
-/// backup region serves on its own. Accounts cannot log in to those routes.
+/// backup region serves while the primary region does not answer. Accounts cannot log in to those routes.
 pub(super) async fn authorize(State(token): State<AdminToken>, request: Request, next: Next) -> Response {
     match bearer_token(request.headers()).is_some_and(|given| is_admin_token(given, &token.0)) {
         true => admit(Caller::Token, request, next).await,

@@ -1,5 +1,6 @@
-//! One type for all handlers of the admin API. axum compiles its service adapters once for each type of
-//! handler, which would otherwise mean once for each route.
+//! One type for all handlers of the admin API. axum's service adapters are compiled once for each handler
+//! type, and each handler function has its own type. Without boxing, the adapters would therefore be compiled
+//! once for each route.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Reads JSON by the rules of JSON Schema, to match the OpenAPI document. Serde differs from these rules in
-//! two ways. First, it accepts an array of values in place of a struct, although a new field would change the
-//! meaning of such an array. Second, it refuses `1.0` as an integer.
+//! two ways. First, it accepts an array of field values in place of an object. Such an array would change its
+//! meaning when a field is added to the struct. Second, Serde refuses `1.0` as an integer.
 
 use std::fmt;
 

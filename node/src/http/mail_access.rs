@@ -1,5 +1,6 @@
-//! The right of administrators to make changes that give them access to the mail of other accounts. Each use
-//! of the right is marked for the audit log.
+//! The right of administrators to make changes that give them access to the mail of other accounts. A handler
+//! marks a use of the right for the audit log by returning the result of `access_mail` in `Marked`.
+//! `require_mail_access` only checks the right.
 
 use axum::Extension;
 use axum::response::{IntoResponse, Response};

@@ -23,7 +23,7 @@ use hyper_util::service::TowerToHyperService;
 use serde_json::{Map, Value};
 
 /// Routes that show an object. The object is read before and after a change, to find the values that have
-/// changed. A request uses the first of these routes that is a prefix of its own route.
+/// changed. The read uses the first route in this list that is a prefix of the request's route.
 const VIEWS: [&str; 14] = [
     "/accounts/{address}/personal-aliases",
     "/accounts/{address}/tokens",
@@ -41,7 +41,8 @@ const VIEWS: [&str; 14] = [
     "/settings",
 ];
 
-/// Routes that are not recorded: they change nothing, or belong to an import of thousands of messages.
+/// Routes on which changes are not recorded: the logout, and the routes that an import of thousands of
+/// messages calls.
 const UNRECORDED: [&str; 4] = [
     "/session",
     "/accounts/{address}/mailboxes",
@@ -93,7 +94,8 @@ impl RecordedRoute {
     }
 
     /// Returns the address or name in the path. For an account, returns its canonical address even if the
-    /// path uses a domain alias, because the owner searches the audit log by that address.
+    /// path uses a domain alias, because the account's owner finds entries in the audit log by the canonical
+    /// address.
     async fn named_object(&self, parameters: &RawPathParams) -> Option<String> {
         let (_, named) = parameters.iter().find(|(name, _)| ["address", "name"].contains(name))?;
         if self.path.starts_with("/accounts/")
@@ -199,8 +201,8 @@ fn new_objects(body: &Value, creates_domain: bool) -> Vec<String> {
     all.iter().filter_map(|one| one[field].as_str()).map(str::to_owned).collect()
 }
 
-/// Returns the old and the new value of each field that has changed, and the other fields of the request.
-/// Secrets are left out.
+/// Returns the old and the new value of each field that has changed. Also returns the fields of the request
+/// body that the object does not have. The values of secrets are replaced by `(hidden)`.
 fn changed_values(
     before: &Map<String, Value>,
     after: &Map<String, Value>,

@@ -34,8 +34,8 @@ pub(super) fn router(admin: Arc<ApiState>) -> Router {
         .merge(jmap(&admin, Entrance::Private))
 }
 
-/// Returns the routes for the public HTTPS port. It accepts sessions and API tokens of accounts, but not the
-/// admin token.
+/// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
+/// not the admin token.
 pub(crate) fn public_routes(admin: &Arc<ApiState>) -> Router {
     api(admin, Entrance::Public)
         .merge(console::routes())

@@ -62,7 +62,7 @@ row!(delete, DELETE);
 /// Returns the routes that need no login.
 pub(super) fn open(entrance: Entrance) -> Vec<Route> {
     let login = post("/session", Access::Anyone, "Logs in", session::login);
-    // The command line requests proof that the server knows the admin token before it sends the token.
+    // Before the command line sends the admin token, it requests proof that the server knows the token.
     let proof =
         get("/proof/{nonce}", Access::Anyone, "Proves that the server knows the admin token", auth::prove);
     match entrance {

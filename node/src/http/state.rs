@@ -30,8 +30,8 @@ use crate::server::readiness::Readiness;
 use crate::server::region_merge::RegionMerge;
 
 /// State shared by all handlers. Dereferences to [`ApiServices`].
-// The trait object shortens the build. Without it, the compiler proves `Send` and `Sync` for every type inside
-// the services several times for each route.
+// The trait object shortens the build. Without it, the compiler would prove `Send` and `Sync` for every type
+// inside `ApiServices`, and would repeat that proof several times for each route.
 pub struct ApiState(Box<dyn Borrow<ApiServices> + Send + Sync>);
 
 /// The stores, services and settings that handlers use.
@@ -76,7 +76,7 @@ pub struct ApiServices {
     pub public_names: Vec<DomainName>,
     /// Addresses for SPF records, in addition to the addresses of the hosts in the MX records.
     pub public_addresses: Vec<Network>,
-    /// Further DNS records for the server's own names.
+    /// Optional DNS records for the server's own host names: addresses, PTR, CAA and TLSA.
     pub host_records: HostRecords,
     /// Ports on which this installation accepts mail from other servers.
     pub mx_ports: Vec<u16>,
@@ -121,7 +121,8 @@ impl ApiState {
     }
 }
 
-/// State of the region handlers. A backup node serves them even while the primary region does not answer.
+/// State of the region handlers. A node in a backup region serves their routes even while the primary region
+/// does not answer.
 #[derive(Clone)]
 pub struct RegionState {
     /// This process as a cluster node, if it is one.

@@ -140,7 +140,7 @@ pub(super) async fn carry_out(admin: &ApiState, action: Action, id: QueueId) -> 
     Ok(())
 }
 
-/// Converts the queue's time to wall-clock time for display.
+/// Converts timestamps from the store clock, which the queue uses, to wall-clock time for display.
 #[derive(Clone, Copy)]
 pub(super) struct DisplayClock {
     store: Timestamp,

@@ -27,7 +27,8 @@ use crate::http::state::{ApiState, Context};
 use crate::http::types::{Page, QueueActionResult, QueueQuery, QueueView};
 use crate::limits;
 
-/// Lists the selected messages. A page ends early if the search has skipped many messages.
+/// Lists the selected messages. The search reads a limited number of queued messages for each page, so a page
+/// may be short or empty although more pages follow.
 pub(in crate::http) async fn list(
     admin: Context,
     caller: Caller,

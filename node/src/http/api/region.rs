@@ -97,7 +97,7 @@ pub(in crate::http) async fn retry(
     Ok(Json(Empty {}))
 }
 
-/// Deletes a held message, without delivery or report.
+/// Deletes a held message. The message is not delivered, and its sender gets no DSN.
 pub(in crate::http) async fn cancel(
     State(state): State<RegionState>,
     id: ApiPath<String>,

@@ -10,7 +10,7 @@ use crate::http::extract::ApiPath;
 use crate::http::state::Context;
 use crate::http::types::{Empty, IndexingView, MailboxIndexView, Page};
 
-/// Maximum number of mailboxes that are counted.
+/// Limit at which `status` stops counting the mailboxes that wait to be indexed.
 const COUNTED: usize = 10_000;
 
 /// Returns how many mailboxes are waiting to be indexed.

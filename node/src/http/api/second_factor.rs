@@ -64,9 +64,9 @@ pub(in crate::http) async fn confirm(
     Ok(Json(RecoveryCodesReply { recovery_codes }))
 }
 
-/// Removes the second factor. The account itself must give a code, so that another person cannot remove the
-/// factor at an unattended browser. An administrator needs no code, and can therefore remove the factor for a
-/// user with a lost phone.
+/// Removes the second factor. Users must give a code to remove their own factor, so that another person
+/// cannot remove it at an unattended browser. An administrator needs no code for another account, and can
+/// therefore help a user with a lost phone.
 pub(in crate::http) async fn remove(
     admin: Context,
     caller: Caller,

@@ -33,8 +33,8 @@ async fn every_changing_route_needs_csrf_token() {
         checked += 1;
     }
     assert!(checked > 60, "{checked}");
-    // A form on another site can send only simple media types such as this one, so the API must refuse them.
-    // Other media types need a CORS preflight, which the API does not approve.
+    // A form on another site can send only simple media types such as `text/plain`, so the API must refuse
+    // them. Other media types need a CORS preflight, which the API does not approve.
     let login = json!({ "login": "root@b.example", "password": roles::PASSWORD }).to_string();
     assert_eq!(
         server.send(Method::POST, "/v1/session", &[("Content-Type", "text/plain")], login).await.0,

@@ -10,7 +10,8 @@ async fn hold_stops_deletion_that_has_begun() {
     let (directory, address) = (&server.admin.directory, "user@a.example".parse().expect("an address"));
     let user = directory.account_by_address(&address).await.expect("reads").expect("exists");
     server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
-    // Simulates a race: a deletion found no hold, then the hold was set. This is the deletion's last step.
+    // Simulates a race: the deletion of an account found no hold, and then the hold was set. The call below
+    // is the last step of that deletion.
     let refused = directory.delete_account(user.id).await.expect_err("the hold blocks the deletion");
     assert!(refused.to_string().contains("legal hold"), "{refused}");
     server.ok(Method::DELETE, HOLD, Value::Null).await;

@@ -66,7 +66,7 @@ fn own_ports() -> (TcpListener, UdpSocket) {
     std::iter::repeat_with(bind).flatten().next().expect("some port is free")
 }
 
-/// Returns a doctor whose only name server is `port`, which never answers.
+/// Returns a `Doctor` that uses `port` as its only name server. That name server never answers.
 fn doctor(database: &Database, (port, _): &(TcpListener, UdpSocket)) -> Arc<Doctor> {
     let server = port.local_addr().expect("bound");
     let mut settings = CheckSettings::of(&Config::default());

@@ -376,8 +376,8 @@ async fn domain_administrator_stays_in_own_domain() {
     let path = format!("{domain}/scripts/main");
     done(call(Method::PUT, &path, script("require \"fileinto\"; fileinto \"Junk\";")).await);
     done(call(Method::PATCH, &format!("{domain}/active-scripts"), json!({ "before": "main" })).await);
-    // An administrator of a domain may not read the mail of others, so its script must not redirect that
-    // mail.
+    // A domain administrator may not read the mail of others, and therefore cannot store a domain script that
+    // redirects mail.
     let redirect = "redirect \"admin@a.example\";";
     let (status, answer) = call(Method::PUT, &path, script(redirect)).await;
     assert_eq!(status, StatusCode::BAD_REQUEST, "{answer}");

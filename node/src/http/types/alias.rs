@@ -32,7 +32,7 @@ impl From<AliasView> for Alias {
     }
 }
 
-/// An alias in the list of its domain.
+/// An entry in the list of a domain's aliases.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AliasDetails {
     /// The address.
@@ -41,7 +41,8 @@ pub struct AliasDetails {
     /// Addresses that receive its mail.
     #[schemars(with = "Vec<AddressText>")]
     pub targets: Vec<TypedAddress>,
-    /// Whether this is a personal alias, which its target account has created; absent if false.
+    /// Whether this is a personal alias, that is, one that the target account has created for itself; absent
+    /// if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
     /// When the alias expires and is deleted, in milliseconds since 1970; absent if it does not expire.

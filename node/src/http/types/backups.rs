@@ -56,7 +56,7 @@ pub struct BackupVerificationView {
     pub backups: u64,
     /// Pieces of metadata read.
     pub pieces: u64,
-    /// Objects with message bodies checked.
+    /// Number of message body objects that were checked.
     pub objects: u64,
     /// Size of these objects.
     pub octets: u64,

@@ -10,14 +10,14 @@ pub struct BodiesView {
     pub store: String,
     /// Whether the folder or bucket is unavailable.
     pub away: bool,
-    /// Bodies that wait to be packed.
+    /// Bodies that are still in the metadata store and wait to be packed into segments.
     pub staged: u64,
     /// Compressed size of these bodies.
     pub staged_octets: u64,
     /// Requests that this node has sent to the object store since it started.
     pub requests: Vec<RequestsView>,
-    /// Cost of these requests at the list price of S3 Standard, in millionths of a dollar, without storage
-    /// and traffic.
+    /// Cost of these requests at the list price of S3 Standard, in millionths of a dollar. Charges for
+    /// storage and traffic are not included.
     pub cost_microdollars: u64,
 }
 
@@ -43,7 +43,7 @@ pub struct VerifyView {
     pub bodies: u64,
     /// Their size before compression.
     pub octets: u64,
-    /// Bodies that wait to be packed.
+    /// Bodies that are still in the metadata store and wait to be packed into segments.
     pub staged: u64,
     /// References checked.
     pub references: u64,

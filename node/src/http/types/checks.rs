@@ -43,7 +43,7 @@ pub struct FindingsQuery {
     pub attention: Option<bool>,
 }
 
-/// A finding that an administrator has accepted. The acceptance ends when the value that was found changes.
+/// A finding that an administrator has accepted. The acceptance ends when the check finds a different value.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptanceView {

@@ -59,9 +59,9 @@ pub struct NodeView {
     pub id: u64,
     /// Address for calls from other nodes.
     pub address: String,
-    /// `member`, `frontend`, `removed` or `old copy`. `old copy` means that the node's data folder is older
-    /// than what the node has already acknowledged. This lasts until the other nodes have copied their data
-    /// to it.
+    /// `member`, `frontend`, `removed` or `old copy`. `old copy` means that the node's data folder is
+    /// outdated: it lacks data that the node has already acknowledged. This state lasts until the other nodes
+    /// have copied their data to the node.
     pub state: String,
     /// Whether the responding node can reach this node; `null` for a removed node.
     pub answers: Option<bool>,
