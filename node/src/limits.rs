@@ -125,7 +125,7 @@ pub const IMAP_BATCH_OCTETS: usize = 1 << 20;
 /// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
 /// from the node's budget. When the budget runs low, bodies are read one by one.
 pub const IMAP_READ_AHEAD_OCTETS: usize = 512 * 1024;
-/// Two requested UIDs are read in one range if the gap between them is at most this large.
+/// Two requested messages are read in one range if their sequence numbers differ by at most this much.
 pub const IMAP_RANGE_GAP: u32 = 8;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const IMAP_HEADER_OCTETS: u64 = 1 << 20;
@@ -243,16 +243,18 @@ pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 pub const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 /// Number of domains or hosts that `sterna doctor` checks at the same time.
 pub const DOCTOR_PARALLEL: usize = 8;
-/// Number of consecutive runs that must have the same finding before an alert is raised.
+/// Number of consecutive doctor runs that must have the same finding before an alert is raised.
 pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
-/// How often each node checks whether the daily run is due, and reads the result for its metrics.
+/// How often each node checks whether the daily doctor run is due, and reads the last result to update the
+/// node's metrics.
 pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node waits after a failed run before it starts another one.
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Number of domains or hosts in a page of stored findings. The findings of one domain or host may take
 /// 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
-/// Maximum length of the subject, the check name or the note of an accepted finding, in octets.
+/// Maximum length of each text field that an operator sends to accept a finding, in octets. These fields are
+/// the subject (such as a domain or host), the name of the check, and the note.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
 /// Maximum addresses that are looked up in block lists for each network in `outbound.public_addresses`.
 pub const DOCTOR_NETWORK_ADDRESSES: usize = 16;
@@ -346,7 +348,7 @@ pub const JMAP_OBJECTS_IN_SET: usize = 1_000;
 pub const JMAP_QUERY_IDS: usize = 100_000;
 /// Maximum conditions in a filter.
 pub const JMAP_FILTER_CONDITIONS: usize = 200;
-/// Maximum number of texts in a filter. Each text requires a search of the messages.
+/// Maximum number of search terms in a filter. Each term requires a search of the messages.
 pub const JMAP_FILTER_TEXTS: usize = 16;
 /// Maximum size of one text part in `bodyValues`, in octets. Longer parts are cut and marked as truncated.
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
@@ -411,7 +413,8 @@ pub const JMAP_SOCKETS: usize = 32;
 pub const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
 /// Maximum number of data sources that `Blob/upload` concatenates into one file (`maxDataSources`).
 pub const JMAP_DATA_SOURCES: usize = 64;
-/// Maximum nesting depth of files, such as attachments of attached messages.
+/// Maximum number of nested parts in a blob id. Parts are nested when, for example, an attached message has
+/// an attachment of its own.
 pub const JMAP_BLOB_LEVELS: usize = 8;
 
 // --- Stores ---
@@ -443,8 +446,8 @@ pub const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 pub const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a node of a former backup region checks whether all mail that it held is delivered.
 pub const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
-/// The part of a promotion's duration that does not depend on the amount of data: shutdown, election, opening
-/// of the stores.
+/// Fixed part of the estimated time to promote a standby region. It covers the steps that do not depend on
+/// the amount of data: shutdown, election, and opening the stores.
 pub const PROMOTION_BASE_TIME: Duration = Duration::from_secs(20);
 /// If a standby's copies lag by this much, a drill reports a problem. The alerts use the same threshold.
 pub const STANDBY_COPY_AGE_ALARM: Duration = Duration::from_secs(300);
@@ -489,8 +492,8 @@ pub const DOMAIN_KEY_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60
 pub const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval at which the queue is counted for the metrics.
 pub const QUEUE_COUNT_INTERVAL: Duration = Duration::from_secs(15);
-/// Pause after each count of the queue, as a multiple of the time that the count took. Counting a long queue
-/// therefore takes at most a twentieth of the node's time.
+/// Minimum pause after each count of the queue, as a multiple of the time that the count took. Counting a
+/// long queue therefore takes at most a twentieth of the node's time.
 pub const QUEUE_COUNT_SHARE: u32 = 20;
 
 /// How long remaining tasks may run after the server has stopped.
@@ -637,7 +640,7 @@ pub const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
 pub const MX_SILENCE: Duration = Duration::from_secs(30);
 /// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
 pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Timeout for reading from a Raft group while this node shuts down.
+/// Timeout for each read with which a stopping node checks whether the Raft group `mail` still has a quorum.
 pub const LOST_QUORUM_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of failed reads after which the quorum counts as lost. Together these reads take longer than a
 /// leader election.

@@ -18,7 +18,7 @@ use super::request::{Request, arguments};
 use super::{dates, ids, state};
 use crate::sieve_string::quote;
 
-/// Name of the console's script (`console/assets/filter_script.js`).
+/// Name of the Sieve script. The console uses the same name (see `console/assets/filter_script.js`).
 const SCRIPT: &str = "Sterna console";
 const HEAD: &str = "# sterna-console ";
 const ID: &str = "singleton";

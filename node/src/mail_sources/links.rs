@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Follows symbolic links. `real_root` is a canonical path. If a link leads outside `real_root`, its target
-/// must have the same owner as `real_root`. The import runs as root, so without this check a user could use a
-/// link to get any file copied into their own mailbox.
+/// must have the same owner as `real_root`, and that owner must not be the superuser. The import runs as the
+/// superuser, so without this check a user could use a link to get any file copied into their own mailbox.
 pub(super) fn resolve(real_root: &Path, path: &Path) -> io::Result<PathBuf> {
     let target = path.canonicalize()?;
     if !target.starts_with(real_root) {

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use crate::cluster::Standby;
 use crate::limits;
 
-/// Describes all metrics, and creates the metrics that alert rules use. Outside a backup region the values
-/// stay at zero.
+/// Describes the metrics of this module. Also creates the metrics that alert rules use. Outside a backup
+/// region the values stay at zero.
 pub(super) fn describe() {
     describe_gauge!("sterna_primary_available", "1 if the primary region answers this backup region");
     describe_gauge!("sterna_held_messages", "Messages that this backup region holds for the primary one");

@@ -54,7 +54,7 @@ impl BodyStorage {
     }
 
     /// Opens the body storage of the new installation. A folder is always treated as shared between nodes, so
-    /// it gets an ownership marker. That marker has no effect inside a node's data folder.
+    /// it gets an ownership marker. The marker has no effect if the folder is inside a node's data folder.
     pub(super) async fn target(&self) -> anyhow::Result<Bucket> {
         match self {
             Self::Bucket(bucket) => Ok(Bucket::connect(bucket)?),

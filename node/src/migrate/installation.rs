@@ -1,4 +1,5 @@
-//! Opens the metadata of an installation for commands that run without its server: `migrate` and `restored`.
+//! Opens the metadata of an installation for commands that run without its server: `sterna migrate` and
+//! `sterna restored`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

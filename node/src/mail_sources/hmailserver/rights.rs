@@ -9,8 +9,8 @@ use sterna_storage::mailstore::Rights;
 
 use super::backup::{Folder, Group, Holder};
 
-/// ACL entries, keyed by the user and by whether the entry denies its rights. The user is an address in lower
-/// case, or `anyone`.
+/// ACL entries, keyed by a user and a flag. The user is an address in lower case, or `anyone`. The flag is
+/// `true` if the entry denies the rights instead of granting them.
 pub(crate) type Entries = BTreeMap<(String, bool), Rights>;
 
 /// Returns the access control list for a folder of a shared mailbox in `domain`. Also returns the

@@ -34,7 +34,8 @@ impl DataFolder {
         Ok(Self { domains: entries(path)?, homes: HashMap::new() })
     }
 
-    /// Finds the files of an account. Their paths have the form `DOMAIN/LOCAL PART/XX/NAME`.
+    /// Finds the files of an account. Their paths have the form `DOMAIN/LOCAL PART/XX/NAME`, where `XX` is
+    /// any subfolder.
     pub(crate) fn account<'a>(
         &mut self,
         address: &str,

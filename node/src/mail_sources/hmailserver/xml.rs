@@ -85,7 +85,7 @@ impl Parser {
         self.open.pop();
     }
 
-    /// Adds an object to the innermost open element.
+    /// Adds an object to the innermost object that encloses it, or to the backup itself if there is none.
     fn add(&mut self, name: &str, attributes: &Attributes) -> Open {
         let within = self.open.iter().rev().copied().find(|open| *open != Open::Other);
         let in_domain = within.filter(|open| !matches!(open, Open::PublicFolder(_) | Open::Group));

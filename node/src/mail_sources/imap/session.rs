@@ -63,8 +63,8 @@ impl Session {
             };
             match &error {
                 ImapError::Lost(_) => {
-                    // The connection made progress, so the backoff is reset. Some servers close each
-                    // connection after a number of messages.
+                    // Some servers close each connection after a number of messages. The backoff is therefore
+                    // reset if the lost connection had made progress.
                     if self.connection.take().is_some_and(|connection| connection.texts > 0) {
                         wait = limits::IMPORT_FIRST_BACKOFF;
                     }

@@ -69,8 +69,9 @@ fn add_inferiors(path: &Path, levels: &[String], found: &mut Vec<MaildirFolder>)
     Ok(())
 }
 
-/// Decodes one level of a name: modified UTF-7, or UTF-8 with Dovecot's `mailbox_list_utf8`. Dovecot's plugin
-/// `listescape` writes separators as `\2e`.
+/// Decodes one level of a folder name. Names are in modified UTF-7, or in UTF-8 if Dovecot's setting
+/// `mailbox_list_utf8` is on. Also undoes the escapes of Dovecot's plugin `listescape`, which writes a
+/// separator such as `.` as `\2e`.
 pub(super) fn decode_level(name: &str) -> String {
     let name = decode(name.as_bytes(), NameEncoding::ModifiedUtf7).unwrap_or_else(|_| name.to_owned());
     [("\\2e", "."), ("\\2f", "/"), ("\\5c", "\\")]

@@ -2,7 +2,8 @@
 
 use super::folders::decode_level;
 
-/// Names of the file in the Maildir's root. The first one that exists is used.
+/// Possible names of the subscriptions file, which is in the Maildir's root. The first file that exists is
+/// used.
 pub(super) const FILE_NAMES: [&str; 2] = ["subscriptions", "courierimapsubscribed"];
 
 /// Parses the file. Since Dovecot 2.2, the file begins with `V 2`, and tabs separate the levels. Older

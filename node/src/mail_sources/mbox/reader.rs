@@ -26,7 +26,7 @@ pub(super) struct RawMessage {
 /// Reads messages one after the other.
 pub(super) struct Reader<R> {
     input: BufReader<R>,
-    /// Number of octets consumed, not counting the lines in `pending`.
+    /// Offset of the next line in the file. The lines in `pending` count as not read yet.
     offset: u64,
     /// Lines that were read ahead, in reverse order: the last element is the next line.
     pending: Vec<Vec<u8>>,

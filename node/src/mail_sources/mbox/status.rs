@@ -18,8 +18,8 @@ const OF_FILE: [&str; 11] = [
     "X-Evolution",
 ];
 
-/// The flags of a message, and whether the message is deleted. A deleted message stays in the file until the
-/// file is compacted.
+/// The flags of a message, and whether Thunderbird has marked the message as removed. A removed message stays
+/// in the file until the file is compacted.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) flags: Vec<String>,

@@ -28,8 +28,8 @@ pub(super) fn authenticate(
     }
 }
 
-/// Decodes a SASL response. Each response is a separate string, so an empty response need not be written as
-/// `=`.
+/// Decodes a SASL response. In ManageSieve a response is a string, so a client can send an empty response as
+/// `""` instead of `=`.
 fn decode(response: &[u8]) -> Result<Vec<u8>, SaslError> {
     if response.is_empty() { Ok(Vec::new()) } else { sasl::decode_line(response) }
 }
@@ -67,7 +67,7 @@ fn proceed(session: &mut Session, exchange: Exchange, step: sasl::Step, output: 
     }
 }
 
-/// Sends a challenge, and continues the exchange with the client's response.
+/// Sends a challenge. The session then treats the client's next input as the response.
 pub(in crate::managesieve) fn challenge(
     session: &mut Session,
     exchange: Exchange,

@@ -74,7 +74,7 @@ fn continue_auth(session: &mut Session, exchange: Exchange, step: sasl::Step, ou
     }
 }
 
-/// Sends a challenge, and continues the exchange with the client's response.
+/// Sends a challenge. The session then treats the client's next line as the response.
 pub(in crate::pop3) fn challenge(
     session: &mut Session,
     exchange: Exchange,
