@@ -2,8 +2,8 @@
 //! `cargo bench -p sterna-storage --bench staged -- [gigabytes] [folder]`.
 //!
 //! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. Each
-//! body stays in the log. The scan of all log files begins one minute after the start. Prints a line every
-//! ten seconds.
+//! body stays in the log. One minute after the store is opened, the engine begins to scan all log files for
+//! live values. Prints a line every ten seconds.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]

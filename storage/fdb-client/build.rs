@@ -1,5 +1,5 @@
 //! Gives the linker an empty library under the name of FoundationDB's client library. That suffices because
-//! this crate defines the functions itself and loads the real library at run time.
+//! this crate defines the client library's C functions itself, and loads the real library at run time.
 
 use std::path::PathBuf;
 use std::{env, fs};

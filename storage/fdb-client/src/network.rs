@@ -105,8 +105,8 @@ fn missing(library: &Path, error: &libloading::Error) -> StartError {
 
 fn boot() -> Result<NetworkAutoStop, FdbError> {
     let network = FdbApiBuilder::default().set_runtime_version(API_VERSION).build()?;
-    // SAFETY: the network must be stopped before the process exits. `stop_at_exit` stops it if nothing else
-    // has, and is registered before the network thread starts.
+    // SAFETY: the network must be stopped before the process exits. The exit handler `stop_at_exit` stops the
+    // network if it is still running. That handler is registered before the network thread starts.
     unsafe {
         if atexit(stop_at_exit) != 0 {
             return Err(FdbError::from_code(1500));
@@ -125,8 +125,9 @@ pub fn stop() {
 }
 
 /// Registers an exit handler that stops the network before the library's own handlers run. It is meant for
-/// processes that do not call [`stop`]. Call this function only after the cluster has answered. Until then
-/// the library keeps registering handlers of its own, and handlers run in reverse order of registration.
+/// processes that do not call [`stop`]. Call this function only after the FoundationDB cluster has answered a
+/// request. Until then the library keeps registering handlers of its own, and handlers run in reverse order
+/// of registration.
 pub fn stop_before_exit_functions_of_library() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {

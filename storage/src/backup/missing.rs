@@ -7,9 +7,11 @@ use crate::types::{BodyId, Timestamp, Uid};
 /// A message in the backup, or a message that the account has now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct MessageCopy {
-    /// Index of its mailbox in the backup. `None` if the backup does not have the mailbox.
+    /// Position of the message's mailbox in the backup's list of mailboxes. `None` if the backup does not
+    /// have the mailbox.
     pub(super) folder: Option<usize>,
-    /// Position of its mailbox in the list of mailboxes that the message was read from.
+    /// Position of the mailbox in the list from which it came: the backup's mailboxes for a message in the
+    /// backup, the account's current mailboxes for a current message.
     pub(super) place: usize,
     pub(super) uid: Uid,
     pub(super) body: BodyId,

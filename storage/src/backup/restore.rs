@@ -82,8 +82,8 @@ struct Folder {
     now: Option<MailboxId>,
 }
 
-/// Whether a message of the backup must be restored. Determined only for messages that do not share their
-/// body with any current message of the account.
+/// Whether a message of the backup must be restored. Determined only for messages that `match_bodies` has
+/// left unmatched.
 enum MessageState {
     Missing,
     /// An earlier restore has already added the message.
@@ -140,6 +140,7 @@ impl AccountRestore<'_> {
     /// have different addresses, since an account can be renamed after the backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
         // The backup may come from another installation, in which the same ids belong to different accounts.
+        // The creation time must therefore match too.
         let same_in = async |directory: &Directory, account: &Account| {
             Ok::<_, Error>(
                 directory.account(account.id).await?.filter(|found| found.created == account.created),
@@ -215,8 +216,9 @@ impl AccountRestore<'_> {
         }
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
-            // Creation can fail because the domain now allows fewer personal aliases. An alias that has
-            // expired is created anyway, and the cleanup deletes it within a minute.
+            // Creation can fail because the domain now allows fewer personal aliases. The alias is then
+            // skipped. An alias that has expired is created anyway, and the cleanup deletes it within a
+            // minute.
             match self.directory.create_personal_alias(account.id, alias).await {
                 Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
                 created => created?,

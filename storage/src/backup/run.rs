@@ -118,7 +118,7 @@ impl BackupRun<'_> {
     }
 
     /// Copies metadata and objects. If objects have been deleted since the snapshot was taken, starts again
-    /// with a new snapshot. Also returns the objects that are permanently lost.
+    /// with a new snapshot. Returns the copied snapshot and the objects that are permanently lost.
     async fn copy(
         &self,
         copied: &mut CopiedObjects,

@@ -32,7 +32,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// A failed packing run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PackFailure {
-    /// Delay before the next run, without jitter. Ends early if the object store recovers.
+    /// Delay before the next run, including jitter. The wait ends early if the object store recovers.
     pub(super) pause: Duration,
     /// The counters of failed object store requests, as they were when the run started. Any request that
     /// failed after that point may have caused the run to fail.

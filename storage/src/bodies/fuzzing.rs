@@ -38,8 +38,8 @@ fn reference(octets: &Bytes) -> Result<()> {
     })
 }
 
-/// Decodes a metadata key that a migration writes to record that it is copying an object, or has copied it.
-/// This is one of the fuzz checks of [`crate::migrate`].
+/// Decodes a metadata key of a migration. Such a key records that an object is being copied or has been
+/// copied. This is one of the fuzz checks of [`crate::migrate`].
 pub(crate) fn noted(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| {
         let name = ObjectName::from_migration_key(octets)?;

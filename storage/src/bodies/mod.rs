@@ -4,9 +4,9 @@
 //! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
 //! `ObjectUpload`); reading (`BodyReader`, `FrameCache`); packing staged bodies (`PackBacklog`,
 //! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
-//! without metadata; the objects that the metadata names (`named_objects`). These modules build on domain
-//! keys and encryption, frames, stored records and their keys, and `objects`, the client of the object store.
-//! `migrate` copies bodies to another bucket.
+//! without metadata; the objects that the metadata names (`named_objects`). All of these build on
+//! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
+//! (the client of the object store). `crate::migrate` copies bodies to another bucket.
 
 mod background;
 mod config;

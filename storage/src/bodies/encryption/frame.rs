@@ -1,8 +1,8 @@
-//! Splits a body into frames of 64 KiB; each is compressed if that saves space, then encrypted. Reading a
-//! range decrypts and verifies only the frames that it touches.
+//! Splits a body into frames of 64 KiB and seals each frame: compresses it if that saves space, then encrypts
+//! it. Reading a range decrypts and verifies only the frames that it touches.
 //!
-//! The encrypted content is one octet that names the codec, followed by the frame's data, encoded with that
-//! codec.
+//! The input to the encryption has two parts: one octet that names the codec, then the frame's data as
+//! encoded by that codec.
 
 use std::cell::RefCell;
 

@@ -132,7 +132,7 @@ impl BodyKey {
     }
 
     /// Encrypts `out[start..]` in place and appends the tag. The caller must use each frame number only once
-    /// per body key, since the nonce depends on nothing else.
+    /// per body key, since the nonce is derived from `frame` alone and must never repeat.
     pub(in crate::bodies) fn seal(&self, frame: FrameNumber, out: &mut Vec<u8>, start: usize) {
         let tag =
             self.key.seal_in_place_separate_tag(frame.nonce(), Aad::from(self.context), &mut out[start..]);

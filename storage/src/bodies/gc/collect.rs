@@ -29,7 +29,8 @@ impl BodyStore {
         let rewritten = self.collect_segments(&mut memory, &mut collected).await;
         // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
         // no writes until something is deleted. The clock is read from memory, since syncing it may need a
-        // write. The time in memory may lag behind the stored time, but is never ahead of it.
+        // write. The time in memory may lag behind the stored time, but is never ahead of it, so no object is
+        // deleted too early.
         let now = self.inner.db.clock().await?.now();
         let mut pass = DeletionPass::new(now, &mut collected);
         let settled = self.settle_objects(&mut memory, &mut pass).await;

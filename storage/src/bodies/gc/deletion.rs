@@ -48,8 +48,8 @@ impl BodyStore {
                 self.inner.objects.abort_parts(name, id).await?;
             }
             self.inner.objects.delete(name).await?;
-            // `abort_parts` ignores permission errors, so the upload id is kept until a deletion has succeeded.
-            // Otherwise the parts would leak.
+            // `abort_parts` ignores permission errors. The upload id is therefore kept until the deletion has
+            // succeeded, which shows that the credentials work. Otherwise the parts could leak.
             if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
         };
         if let Err(error) = deleted.await {

@@ -133,8 +133,8 @@ async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool>
     Ok(true)
 }
 
-/// Deletes the pieces of a long body that was never committed. Fails with `Corrupt` if the body's record
-/// points to this object after all. The object must then not be deleted.
+/// If a long body was never committed, deletes any pieces of it that are stored in the metadata. Fails with
+/// `Corrupt` if the body's record points to this object after all. The object must then not be deleted.
 async fn delete_uncommitted(tx: &mut Transaction, name: ObjectName) -> Result<()> {
     let ObjectName::Body(id) = name else { return Ok(()) };
     match tx.get(&keys::body(id)).await? {

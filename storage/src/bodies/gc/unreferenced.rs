@@ -1,5 +1,6 @@
-//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks. They are
-//! therefore indexed by time, so that a run reads only the objects that are due for deletion.
+//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks. The objects
+//! are therefore indexed by the time at which they lost their last reference, so that a run reads only the
+//! objects that are due for deletion.
 
 use std::time::Duration;
 

@@ -149,7 +149,8 @@ impl ObjectClient {
     /// Reads several ranges of an object, in ascending order.
     pub(crate) async fn get_ranges(&self, name: ObjectName, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
         if self.bucket.remote.is_some() {
-            // Each range gets its own request, so that after a fault only that range is read again.
+            // Nearby ranges are merged. Each merged range gets its own request, so that after a fault only
+            // that range is read again.
             let get = |range: Range<u64>| self.get(name, range);
             return coalesce_ranges(ranges, get, REMOTE_GAP_OCTETS).await;
         }
@@ -164,7 +165,7 @@ impl ObjectClient {
         }
     }
 
-    /// Returns whether reads may go over the network.
+    /// Returns whether reads might use the network. That is the case for a remote bucket or a shared folder.
     pub(crate) fn is_remote(&self) -> bool {
         self.bucket.is_shared()
     }

@@ -15,7 +15,8 @@ use super::client::{BACKOFF, ObjectClient};
 use super::error::{RequestTimeout, is_retryable};
 use crate::types::Backoff;
 
-/// Longest time allowed for a service to join the parts. SMTP clients wait ten minutes (RFC 5321 §4.5.3.2.6).
+/// Longest time allowed for a service to join the parts. It is shorter than the ten minutes that an SMTP
+/// client waits for the reply to the end of data (RFC 5321 §4.5.3.2.6).
 const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Longest time without an answer before the request is sent again.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -79,8 +80,8 @@ impl Completion<'_> {
     }
 
     /// Waits for the object to appear after the last request has failed with `error`. The object may still
-    /// appear because the service may have accepted an earlier request. In that case it reports the upload
-    /// as unknown, and the object appears once the parts are joined.
+    /// appear because the service may have accepted an earlier request. In that case the service reports the
+    /// upload as unknown, and the object appears once the parts are joined.
     async fn await_object(&self, error: E) -> Result<()> {
         let (begun, mut backoff) = (Instant::now(), JOINING_BACKOFF);
         while begun.elapsed() <= JOINING_TIMEOUT {

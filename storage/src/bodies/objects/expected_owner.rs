@@ -1,4 +1,4 @@
-//! Records in the metadata which owner the bucket should have. Also caches the result of comparing that owner
+//! Stores the expected owner of the bucket in the metadata. Also caches the result of comparing that owner
 //! with the ownership marker that is stored in the bucket.
 
 use std::fmt;
