@@ -310,7 +310,7 @@ mod tests {
     proptest! {
         #[test]
         fn chunks_of_runs_equal_chunks_of_columns(
-            shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900, 1u32..9_000], 9_000u64..9_999, -3i64..4, 0u8..32), 0..12),
+            shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900, 1u32..9_000], 90_000u64..99_999, -3i64..4, 0u8..32), 0..12),
         ) {
             let (mut table, mut writer) = (FlagSetTable::default(), RunWriter::default());
             let (mut columns, mut uid) = (Columns::default(), 0);
