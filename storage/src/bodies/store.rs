@@ -118,8 +118,8 @@ impl BodyStore {
         self.inner.objects.is_away()
     }
 
-    /// Erases the domain's key, which makes its bodies unreadable for good. Other nodes may have it cached
-    /// for up to another minute.
+    /// Erases the domain's key, which makes its bodies unreadable for good. Other nodes may have the key
+    /// cached for up to another minute.
     pub async fn erase_domain_key(&self, domain: DomainId) -> Result<()> {
         let until = self.inner.db.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
         let erased = self.inner.domains.erase(&self.inner.objects, domain, until).await;

@@ -7,7 +7,8 @@ use crate::kv::{Database, Lease, RangeOptions, Transaction, Watch};
 use crate::types::{Secret, Timestamp, sealed};
 use crate::{Result, limits};
 
-/// Associated data for encrypting the private keys of certificates, and the credentials of ACME accounts.
+/// Associated data for encryption: `KEY_CONTEXT` for the private keys of certificates, and `ACCOUNT_CONTEXT`
+/// for the credentials of ACME accounts.
 const KEY_CONTEXT: &[u8] = b"sterna certificate key";
 const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
 

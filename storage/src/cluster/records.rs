@@ -37,7 +37,8 @@ pub(super) struct NodeRecord {
     pub(super) certified_until: Timestamp,
     pub(super) joined: Timestamp,
     pub(super) removed: Option<Timestamp>,
-    /// A node that runs a release without this field drops the field when it rewrites its own record.
+    /// Older releases do not know this field. A node that runs such a release drops the field when it
+    /// rewrites its own record.
     #[serde(default)]
     pub(super) data_format: DataFormat,
     #[serde(default)]

@@ -1,6 +1,6 @@
 //! Stores the generation of each node's data in a small object. The generation is a number that the node also
-//! stores in its data folder, and raises from time to time. A data folder with a lower generation than the
-//! object is an old copy.
+//! stores in its data folder, and raises from time to time. If a data folder has a lower generation than the
+//! one in the object, the folder is an old copy.
 
 use std::time::Duration;
 
@@ -33,7 +33,8 @@ impl Bucket {
     }
 
     /// Saves the generation of a node's data. Before saving the first generation, the caller must check that
-    /// the bucket has an [owner](Bucket::owner). A bucket without one may be a folder that is not mounted.
+    /// the bucket has an [owner](Bucket::owner). A bucket without an owner may in fact be a shared folder
+    /// that is not mounted.
     pub async fn set_generation(&self, cluster: [u8; 16], node: u64, generation: u64) -> Result<()> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let path = client.at(&Path::from(name(cluster, node)));

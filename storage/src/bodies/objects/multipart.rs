@@ -60,8 +60,9 @@ impl ObjectClient {
         let aborted = self.retried(0, || remote.multipart.abort_multipart(&path, &id)).await;
         match aborted {
             // Services report an unknown upload in many ways (not found, forbidden, bad request), so these
-            // errors count as success. This could hide a real permission error. It is safe, because the
-            // caller keeps the upload's id until it has deleted the object with the same credentials.
+            // errors count as success. This could hide a real permission error. That is safe, because the
+            // caller keeps the upload's id until it has also deleted the object. The deletion uses the same
+            // credentials, so it fails if the service rejects them.
             Err(error) if is_retryable(&error) && !is_unknown_upload(&error) => {
                 Err(into_storage_error(error))
             }

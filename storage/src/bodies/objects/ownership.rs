@@ -2,7 +2,8 @@
 //! else is read or written before that check, so that two clusters never share a bucket by mistake. Once a
 //! cluster has marked a bucket, it rejects any bucket without that marker, so that all nodes use the same
 //! bucket. A shared folder can be unmounted at any time, so its marker is checked before and after each
-//! write. If an object to be deleted is missing, the marker shows whether the whole bucket is missing.
+//! write. If a deletion does not find its object, the marker is read to check whether the whole bucket is
+//! missing.
 
 use std::time::Duration;
 
@@ -137,7 +138,7 @@ impl ObjectClient {
         self.text(NAME).await
     }
 
-    /// Reads the short object `name` from the folder that contains the marker. `None` if it does not exist.
+    /// Reads the short object `name`, which is stored next to the marker. `None` if it does not exist.
     pub(super) async fn text(&self, name: &str) -> Result<Option<Bytes>> {
         match self.read_named(&Path::from(name)).await {
             Ok(octets) => Ok(Some(octets)),

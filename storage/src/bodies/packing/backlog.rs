@@ -53,8 +53,8 @@ impl BodyStore {
         Ok(false)
     }
 
-    /// Reads enough staged bodies for the next segment, in key order and several at a time. Removes them from
-    /// the range `left`.
+    /// Reads enough staged bodies for the next segment, in key order and several at a time. Advances the
+    /// start of the range `left` past these bodies.
     pub(in crate::bodies) async fn staged_page(&self, left: &mut KeyRange) -> Result<Vec<PackableBody>> {
         let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
         let mut staged = self.inner.db.begin().range(left.clone(), options).collect().await?;

@@ -25,8 +25,9 @@ use crate::limits::{
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// After this many long bodies have failed to upload, the remaining ones wait for the next run. Each failed
-/// attempt leaves an object that garbage collection has to delete repeatedly for a day.
+/// After this many long bodies have failed to upload, the remaining long bodies wait for the next run. Each
+/// failed attempt is costly: a late request may still create the object, so garbage collection has to repeat
+/// the deletion for a day.
 const FAILED_LONG_BODIES: usize = 3;
 
 /// Totals of a packing run.
@@ -94,8 +95,8 @@ impl BodyStore {
     /// at once, and the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
-        // Availability is checked first, because a failed upload would be recorded, and garbage collection
-        // would then delete its object repeatedly for a day.
+        // Check first that the object store is available. A failed upload would be recorded as abandoned, and
+        // garbage collection would then repeat the deletion of its object for a day.
         self.inner.objects.ensure_available().await?;
         let (mut packed, mut left) = (PackTotals::default(), keys::all_staged());
         let (mut gathering, mut failed) = (SegmentDraft::new(), Vec::new());

@@ -17,8 +17,8 @@ impl PackTrigger {
         Self { staged: AtomicU64::new(0), enough, wanted: Notify::new() }
     }
 
-    /// Adds `octets` to the count of staged octets. Their transaction need not have committed yet. Wakes the
-    /// packing task when the count is enough to fill a segment.
+    /// Adds `octets` to the count of staged octets. The transaction that stages them need not have committed
+    /// yet. Wakes the packing task when the count is enough to fill a segment.
     pub(in crate::bodies) fn staged(&self, octets: u64) {
         if self.staged.fetch_add(octets, Ordering::Relaxed) + octets >= self.enough {
             self.staged.store(0, Ordering::Relaxed);

@@ -322,7 +322,7 @@ impl RangeRead {
         Ok(())
     }
 
-    /// Queues the part of the next frame that is within the range.
+    /// Takes the plaintext of the next frame, and queues the part that is within the requested range.
     fn push(&mut self, number: u32, plain: &Bytes) {
         let start = u64::from(number) * FRAME_OCTETS as u64;
         let from = self.range.start.saturating_sub(start) as usize;

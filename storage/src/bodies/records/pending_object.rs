@@ -15,9 +15,10 @@ const UPLOAD_VERSION: u8 = 2;
 pub(crate) enum PendingObject {
     /// The upload started at this time. It is still in progress, unless its writer has crashed.
     Uploading(Timestamp),
-    /// The object has had no references since this time. This state is written only while some node runs the
-    /// first release. Otherwise such objects have keys of their own (`keys::unreferenced`), so that garbage
-    /// collection need not read all of them each time.
+    /// The object has no references, and its deletion delay counts from this time. The time may be in the
+    /// future (see `schedule_deletion`). This state is written only while some node still runs the first
+    /// release of Sterna. Otherwise unreferenced objects have keys of their own (`keys::unreferenced`), so
+    /// that garbage collection need not read all of these objects in each run.
     Unreferenced(Timestamp),
     /// The upload was abandoned. A late PUT may still create the object, so the object is deleted repeatedly
     /// until this time.

@@ -1,9 +1,9 @@
-//! Format of an object: magic number, sealed bodies without gaps, a footer that describes them, and a trailer
-//! of fixed length that locates and verifies the footer. A body with an object of its own uses the same
+//! Format of a segment: magic number, sealed bodies without gaps, a footer that describes them, and a trailer
+//! of fixed length that locates and verifies the footer. An object that holds a single body has the same
 //! format.
 //!
-//! Objects are immutable. Their bodies can be recovered without the metadata, given the cluster key, because
-//! the bucket also holds the wrapped domain keys.
+//! Objects are immutable. Their bodies can be recovered without the metadata. Recovery needs only the cluster
+//! key, because the bucket also holds the wrapped domain keys.
 
 use bytes::{Buf, Bytes};
 

@@ -219,8 +219,9 @@ async fn objects_that_released_versions_scheduled_are_deleted() {
     assert_eq!(house.files().len(), 0);
 }
 
-/// During an upgrade, nodes of the first release look for unreferenced objects among the pending ones, and
-/// delete them an hour after the recorded time.
+/// During an upgrade, some nodes still run the first release. These nodes look for unreferenced objects in
+/// the list of pending objects, not in the index. They delete each unreferenced object an hour after its
+/// recorded time.
 #[tokio::test]
 async fn objects_are_indexed_once_every_node_reads_index() {
     let formats = CommonFormat::of_cluster();

@@ -55,7 +55,8 @@ impl Fixture {
         Self::over(Database::new(MemoryEngine::new()), folder, config).await
     }
 
-    /// Creates the fixture on the durable engine, in the same folder.
+    /// Creates the fixture on the durable engine. The engine's files and the objects share one temporary
+    /// folder.
     pub(super) async fn on_disk(config: BodyStoreConfig) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let local = LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() };

@@ -34,8 +34,8 @@ impl Target {
         Arc::new(Faulty { inner, switch: self.switch.clone() })
     }
 
-    /// Creates a migration of the objects. If `is_known` is set, the migration is given the bucket's owner
-    /// from the source's metadata.
+    /// Creates a migration of the objects. If `is_known` is set, reads the bucket's owner from the source's
+    /// metadata and passes that owner to the migration.
     async fn run(&self, house: &Fixture, is_known: bool) -> ObjectMigration {
         let target = Bucket::shared_folder(self.objects().await, "the new folder".into());
         let whose = if is_known { identity(&house.db).await.expect("reads") } else { None };

@@ -32,7 +32,7 @@ impl Drop for UploadIntent {
     fn drop(&mut self) {
         let (bodies, name) = (self.bodies.clone(), self.name);
         // If no Tokio runtime is running, nothing can be committed. Garbage collection then abandons the
-        // upload when it expires.
+        // upload after the upload timeout.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move { bodies.abandon_or_leave(name).await });
     }

@@ -133,7 +133,7 @@ impl Drop for ObjectUpload {
         let Some(parts) = self.parts.take() else { return };
         let (bodies, name, sent) = (self.bodies.clone(), self.name, self.sent.take());
         // If no Tokio runtime is running, nothing can be sent. Garbage collection then abandons the upload
-        // when it expires.
+        // after the upload timeout.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
             if let Some(sent) = sent {

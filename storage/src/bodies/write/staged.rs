@@ -75,8 +75,8 @@ impl StagedBody {
             tx.clear(intent);
             return Ok(());
         }
-        // The body was stored in pieces because the object store was unavailable. An earlier request may
-        // still create the object, so the upload is recorded as abandoned.
+        // The body was stored in pieces because the object store was unavailable. A request that was sent
+        // before this fallback may still create the object, so the upload is recorded as abandoned.
         let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
         tx.set(intent, PendingObject::Abandoned(until).encode());
         Ok(())

@@ -1,7 +1,8 @@
 //! Writes a body: compresses and encrypts a stream frame by frame, never holding a long body in memory. A
-//! short body waits in memory for the caller's transaction. A long one is uploaded part by part to an object
-//! of its own, after an upload intent was committed. If the object store is unavailable or no upload memory
-//! is free, a long body is stored in pieces in the metadata instead, under the same intent.
+//! short body waits in memory for the caller's transaction. For a long body, the writer first commits an
+//! upload intent (a record of the upload in progress), then uploads the body part by part to an object of its
+//! own. If the object store is unavailable or no upload memory is free, a long body is stored in pieces in
+//! the metadata instead, and the same intent covers these pieces.
 
 use std::sync::Arc;
 
@@ -238,7 +239,8 @@ impl BodyWriter {
         }
     }
 
-    /// Writes pieces, in transactions of limited size, until fewer than `keep` octets are left.
+    /// Writes the buffered sealed octets as pieces, until the buffer is empty or holds fewer than `keep`
+    /// octets. Uses transactions of limited size.
     async fn flush_pieces(&mut self, keep: usize) -> Result<()> {
         let Sink::Pieces(written) = &mut self.sink else { return Ok(()) };
         let mut waiting = Bytes::from(std::mem::take(&mut self.sealed));

@@ -42,7 +42,7 @@ struct SlowService {
     inner: InMemory,
     creation_ms: AtomicU64,
     completion_ms: AtomicU64,
-    /// Number of requests to complete an upload that the service drops.
+    /// Number of upcoming completion requests that the service will never answer.
     lost: AtomicU64,
     open: Mutex<BTreeSet<MultipartId>>,
 }
