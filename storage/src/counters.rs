@@ -1,4 +1,4 @@
-//! Counters that all nodes share, for example for rate limits. Each count expires after one to two hours.
+//! Counters that all nodes share, for example for rate limits. Each addition expires after one to two hours.
 //!
 //! Nodes count in memory and add their sums here from time to time, so that no request waits for a commit.
 

@@ -104,7 +104,7 @@ impl Roster {
             .await
     }
 
-    /// Returns the region of the voters; `None` if the voters have no region configured.
+    /// Returns the region of the Raft voters; `None` if the voters have no region configured.
     pub async fn primary_region(&self) -> Result<Option<RegionName>> {
         let value = self.database.run(async |tx| tx.get(&records::primary_region_key()).await).await?;
         Ok(value.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?.map(|record| record.region))
@@ -260,9 +260,10 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// Removes all nodes that are not in `kept`, which lists the nodes that hold this database. Call this
-    /// after a data loss, before serving any node. The other nodes must be removed because they may still
-    /// hold state from lost commits, and may have ids that are no longer in the store.
+    /// After a data loss, removes all nodes except those in `kept`; does nothing if there was no loss. `kept`
+    /// lists the nodes that store this database. Call this before serving any node. A node outside `kept`
+    /// must be removed because it may still hold state from lost commits, and its id may no longer be in the
+    /// store.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Cluster).await? else { return Ok(()) };

@@ -68,8 +68,8 @@ impl Directory {
     ///
     /// Before the account is written, `init_mailboxes` creates its data in other stores, so that no account
     /// is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the id was used before
-    /// (the stores were restored to different points in time), and another id is tried. A crash after
-    /// `init_mailboxes` but before the account is written leaves unreachable mailboxes; their account id is
+    /// (the stores were restored to different points in time), and another id is tried. If the node crashes
+    /// between `init_mailboxes` and writing the account, unreachable mailboxes remain. Their account id is
     /// not reused.
     pub async fn create_account<F>(
         &self,
@@ -145,8 +145,8 @@ impl Directory {
     }
 
     /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until then [`Directory::deleted_accounts`] returns the account. `Invalid` if
-    /// [`Directory::mark_held`] has marked the account.
+    /// later. Until then, [`Directory::deleted_accounts`] returns the account. `Invalid` if the account is
+    /// under a legal hold (see [`Directory::mark_held`]).
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let missing = || Error::NotFound(format!("account {id}").into());

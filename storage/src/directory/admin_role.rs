@@ -43,8 +43,8 @@ pub(super) struct AdminRoleRecord {
     account: u64,
     server: bool,
     domains: Vec<u64>,
-    /// Negation of `mail_access`. Roles written by earlier releases lack this field, and thus keep their
-    /// access to mail.
+    /// Negation of `mail_access`. Roles written by earlier releases lack this field. It then defaults to
+    /// `false`, so those roles keep their access to mail.
     #[serde(default)]
     lacks_mail_access: bool,
 }

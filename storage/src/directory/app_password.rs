@@ -194,8 +194,8 @@ impl Directory {
         Ok(())
     }
 
-    /// Searches the app passwords of all accounts, and returns the first key after `after` for which
-    /// `is_wanted` is true.
+    /// Scans the app passwords of all accounts, starting after the key `after`. Returns the key of the first
+    /// record that satisfies `is_wanted`.
     async fn next_app_password(
         &self,
         mut after: Option<Bytes>,

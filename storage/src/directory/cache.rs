@@ -62,12 +62,12 @@ impl CachedValue {
 pub(super) struct Cache {
     table: Table<CacheKey, CachedValue>,
     requests: CacheRequests,
-    /// Number of invalidations so far. A value is not cached if an invalidation happened while it was being
-    /// read.
+    /// Number of invalidations so far. If an invalidation happens while a value is read from the database,
+    /// that value is not cached.
     generation: Arc<RwLock<u64>>,
     /// All changes made before this time have been applied. `None`: the database has not answered yet.
     current: Arc<RwLock<Option<Instant>>>,
-    /// Whether the database was unavailable when the change log was last read.
+    /// Whether the database was unavailable at the last attempt to read the change log.
     cut_off: Arc<AtomicBool>,
 }
 

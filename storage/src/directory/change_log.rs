@@ -113,8 +113,8 @@ pub(super) async fn trim(database: &Database, kept: Duration) -> Result<usize> {
     let Some(last) = last else { return Ok(0) };
     let range: KeyRange = keys::log_until(last);
     tx.clear_range(range);
-    // Another node may have trimmed further, and the stored trim position must never move backwards.
-    // This read therefore adds a conflict range.
+    // Another node may have trimmed further, and the stored trim position must never move backwards. The read
+    // below is therefore not a snapshot read: the commit conflicts if the position changes meanwhile.
     if last > stamp(tx.get(&keys::trimmed_through()).await?) {
         tx.set(keys::trimmed_through(), last.to_vec());
     }

@@ -15,8 +15,9 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{DomainId, Secret, sealed};
 use crate::{Error, Result, limits};
 
-/// Prefix of an encrypted key. A plaintext key cannot be mistaken for an encrypted key: it is either DER or
-/// random octets, and DER starts with a different octet than this prefix.
+/// Prefix of an encrypted key. A plaintext key is either DER or random octets, so it cannot be mistaken for
+/// an encrypted key: DER starts with a different octet, and random octets are very unlikely to match all
+/// eight octets of the prefix.
 const MARK: &[u8; 8] = b"sternaD1";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
@@ -76,7 +77,8 @@ impl Shared {
 }
 
 impl Directory {
-    /// Sets the key that encrypts DKIM keys. Call this before the first lookup. Later calls have no effect.
+    /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
+    /// lookup. Later calls have no effect.
     #[must_use]
     pub fn with_cluster_key(self, key: Secret<[u8; 32]>) -> Self {
         let _ = self.shared.cluster_key.set(key);

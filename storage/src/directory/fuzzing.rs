@@ -39,10 +39,10 @@ pub(crate) const CHECKS: &[Check] = &[
     record::<SecondFactorRecord>,
 ];
 
-/// Check of the tokens for the admin API.
+/// Fuzz check for the stored form of admin API tokens.
 pub(crate) const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
 
-/// Check of personal aliases.
+/// Fuzz check for the stored form of personal aliases.
 pub(crate) const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
 
 fn name(octets: &Bytes) -> Result<()> {

@@ -219,8 +219,8 @@ impl Directory {
         Ok(group)
     }
 
-    /// Changes a group. Its ids, address, kind, members and creation time keep their values, even if `update`
-    /// changes them.
+    /// Changes a group. The fields `id`, `domain`, `address`, `is_list`, `members` and `created` keep their
+    /// values, even if `update` changes them.
     pub async fn update_group(
         &self,
         address: &Address,
@@ -276,7 +276,7 @@ impl Directory {
         .await
     }
 
-    /// Returns the group for this address. The domain may be the domain's own name or an alias domain.
+    /// Returns the group for this address. The address may use the domain's own name or an alias domain.
     pub async fn group(&self, address: &Address) -> Result<Option<AddressGroup>> {
         let lookup = self.lookup();
         let Some(domain) = lookup.domain_id(address.domain()).await? else {
@@ -317,7 +317,8 @@ impl Directory {
 }
 
 impl Lookup<'_> {
-    /// Returns a group. Groups are not cached: one read costs little compared with a message to many members.
+    /// Returns a group. Groups are not cached: one read costs little compared with delivering a message to
+    /// many members.
     pub(super) async fn group(&self, domain: DomainId, id: u64) -> Result<Option<AddressGroup>> {
         let value = self.directory.uncached_source().value(&keys::group(domain, id)).await?;
         value.map(|value| GroupRecord::decode(&value).map(Into::into)).transpose()

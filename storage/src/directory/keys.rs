@@ -125,7 +125,8 @@ pub(super) fn canonical_address(address: &Address) -> String {
     format!("{}@{}", folded(address.local_part()), address.domain())
 }
 
-/// What a case-folded local part of a domain refers to. Accounts and aliases share one namespace.
+/// What a case-folded local part refers to in a domain. Accounts, aliases, groups and relay recipients share
+/// one namespace.
 pub(super) fn address(domain: DomainId, local_part: &str) -> Bytes {
     writer(ADDRESS).u64(domain.0).text(local_part).finish()
 }
@@ -403,9 +404,9 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The change log, and the keys that record its start and its latest entry. A migration to another database
-/// skips all these keys for two reasons: versionstamps are valid only within one database, and only running
-/// processes need the log.
+/// The change log, and the keys that hold its trim position and the versionstamp of its latest entry. A
+/// migration to another database skips all these keys for two reasons: versionstamps are valid only within
+/// one database, and only running processes need the log.
 pub(crate) fn all_of_log() -> impl Iterator<Item = KeyRange> {
     [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
 }

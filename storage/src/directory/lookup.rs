@@ -16,16 +16,15 @@ use crate::kv::record::Record;
 use crate::types::{AccountId, Address, DomainId, DomainName};
 use crate::{Error, Result};
 
-/// One query with all its reads.
+/// State of one query, which may consist of several reads.
 pub(super) struct Lookup<'d> {
     pub(super) directory: &'d Directory,
     /// Whether the local replica was read.
     used_replica: AtomicBool,
 }
 
-/// While the directory database is unavailable, these methods read the local replica. The replica may be out
-/// of date. If a method finds nothing there, it therefore fails with `Unavailable` instead of returning
-/// `None`.
+/// While the directory database is unavailable, these methods read the local replica. Because the replica may
+/// be out of date, a method that finds nothing in it fails with `Unavailable` instead of returning `None`.
 impl Directory {
     /// Returns the domain that has this name, either as its own name or as an alias domain. The domain may be
     /// disabled.
@@ -59,8 +58,8 @@ impl Directory {
         Ok(MaybeStale { found, is_current: lookup.is_current() })
     }
 
-    /// Returns the account for this address. The domain may be the domain's own name or an alias domain. Does
-    /// not resolve aliases or a catch-all.
+    /// Returns the account for this address. The address may use the domain's own name or an alias domain.
+    /// Does not resolve aliases or a catch-all.
     pub async fn account_by_address(&self, address: &Address) -> Result<Option<Arc<Account>>> {
         let lookup = self.lookup();
         lookup.reject_stale_absence(lookup.account_by_address(address).await?)

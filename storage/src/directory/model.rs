@@ -80,8 +80,9 @@ pub struct DomainPolicy {
     pub listed_clients: Option<ListedAction>,
 }
 
-/// What happens to mail that fails a check. This enum is stored, so only append variants. Store new variants
-/// in a new field, so that older releases can still read the record.
+/// What happens to mail that fails a check. This enum is stored, so only append variants. Older releases
+/// cannot decode a new variant. Store it in a new field of the record, so that they can still read the
+/// existing fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FailureAction {
@@ -100,7 +101,7 @@ pub enum FailureAction {
 pub enum ListedAction {
     /// The listing is ignored.
     Ignore,
-    /// The list's score is added to the message's score.
+    /// The block list's score is added to the message's junk score.
     Score,
     /// The message is refused.
     Refuse,
@@ -210,8 +211,8 @@ pub struct Account {
     /// Whether browser logins need a code in addition to the password. If so, mail programs need an app
     /// password.
     pub second_factor: bool,
-    /// Keys that verify the account's passwords by SCRAM. A password that was set as a hash has no keys until
-    /// the password is first used.
+    /// Keys that verify the account's passwords by SCRAM. If only the hash of a password was supplied, the
+    /// password has no keys until it is first used.
     pub scram: Vec<ScramKeys>,
 }
 

@@ -1,5 +1,5 @@
 //! Password hints: a few bits of a password's keyed hash. While a node is under attack, the hints determine
-//! the order in which passwords are checked (`docs/decisions/0023`).
+//! the order in which queued login attempts are checked (`docs/decisions/0023`).
 
 use super::Directory;
 use crate::types::Secret;
@@ -10,7 +10,8 @@ use crate::types::Secret;
 const HINTS: u8 = 16;
 
 impl Directory {
-    /// Returns the hint of a password for the account that `owner` identifies. Returns 0 without a cluster key.
+    /// Returns the hint of a password for the account that `owner` identifies. Returns 0 if no cluster key is
+    /// set.
     pub fn password_hint(&self, owner: &str, password: &Secret<String>) -> u8 {
         let Some(key) = self.shared.cluster_key.get() else { return 0 };
         let key = blake3::derive_key("Sterna: password hints", key.expose());

@@ -198,7 +198,8 @@ async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<Cac
     Ok(Some(CacheKey::Address(record.domain, keys::folded(record.address.local_part()))))
 }
 
-/// Removes the record of owner and expiry when the address of a personal alias is put to another use.
+/// Removes the [`PersonalAliasRecord`] of an address, if there is one, with its index entries. Call this when
+/// the alias is changed or deleted, or when its address is reassigned.
 pub(super) async fn disown(tx: &mut Transaction, domain: DomainId, address: &Address) -> Result<()> {
     if let Some(record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await? {
         record.clear(tx);

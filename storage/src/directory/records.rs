@@ -49,7 +49,7 @@ pub(super) struct DomainRecord {
     listed_clients: Option<ListedAction>,
     #[serde(default)]
     mta_sts: Option<StsMode>,
-    /// Host, port, and whether every address is a recipient.
+    /// The `host`, `port` and `any_recipient` of a [`DomainRelay`].
     #[serde(default)]
     relay: Option<(String, u16, bool)>,
     /// Set only after all nodes can read [`DataFormat::SECOND_FACTOR`]. The same applies to `second_factor`

@@ -69,7 +69,8 @@ impl Directory {
             let mut account: Account = AccountRecord::decode(&value)?.into();
             self.precondition.check("the account", &account)?;
             let domain = account.domain;
-            // The account cannot change its domain, because its bodies are encrypted with the domain's key.
+            // The account cannot move to another domain, because its message bodies are encrypted with the
+            // current domain's key.
             if domain_in(tx, new.domain()).await? != domain {
                 return Err(Error::Invalid("the new address must be in the same domain".into()));
             }

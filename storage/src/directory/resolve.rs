@@ -67,7 +67,8 @@ enum ExpansionStep {
     Group(Arc<AddressGroup>),
     /// The address of a group's owners, which receives the group's delivery reports.
     Owners(Arc<AddressGroup>),
-    /// `postmaster` or `abuse` without an account or alias of its own. The given address receives its mail.
+    /// `postmaster` or `abuse` without an account or alias of its own. Holds the address that receives the
+    /// mail instead.
     Role(Address),
     CatchAll(Address),
     /// A recipient with a mailbox on the server to which the domain relays.
@@ -155,7 +156,8 @@ impl Lookup<'_> {
                 Resolution::Unknown => {}
                 Resolution::NotLocal { .. } => {
                     let (accounts, forwards) = (Vec::new(), vec![postmaster.clone()]);
-                    // The address itself is the recipient: nothing forwards the mail.
+                    // The configured postmaster is a direct recipient, not the target of a forward, so
+                    // `external` stays empty.
                     let (groups, external) = (Vec::new(), ExternalForwards::default());
                     return Ok(Resolution::Deliver { accounts, forwards, groups, external });
                 }
@@ -226,7 +228,8 @@ impl Lookup<'_> {
         {
             return Ok(ExpansionStep::Owners(group));
         }
-        // The server to which the domain relays must accept the role addresses too (RFC 5321 §4.5.1).
+        // In a relay domain without a contact, role addresses are relayed even if they are not listed as
+        // recipients. The other server must accept them (RFC 5321 §4.5.1).
         let is_role = is_role(local_part);
         if let Some(relay) = &domain.relay
             && (relay.any_recipient || (is_role && domain.contact.is_none()))

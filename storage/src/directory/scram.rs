@@ -25,7 +25,7 @@ impl Record for ScramRecord {
 }
 
 impl ScramKeys {
-    /// Returns whether these are the keys of the password with that stored hash.
+    /// Returns whether these keys belong to the password that has the hash `stored_hash`.
     pub fn belong_to(&self, stored_hash: &[u8]) -> bool {
         self.password == short_hash(stored_hash)
     }
@@ -38,7 +38,7 @@ impl Account {
         self.password_hash.iter().chain(temporary)
     }
 
-    /// Returns the keys of the password with that stored hash.
+    /// Returns the SCRAM keys of the password that has the hash `stored_hash`.
     pub fn scram_keys_of(&self, stored_hash: &Secret<String>) -> Option<&ScramKeys> {
         self.scram.iter().find(|keys| keys.belong_to(stored_hash.expose().as_bytes()))
     }

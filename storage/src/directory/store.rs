@@ -112,7 +112,8 @@ impl Directory {
 
     /// Returns a handle for conditional changes to an account, domain, alias, group or the settings. An
     /// update, rename or deletion through this handle fails with `Changed` unless the object meets the
-    /// precondition. The precondition is checked in the transaction that makes the change.
+    /// precondition. The precondition is checked in the transaction that makes the change, except in
+    /// [`Directory::delete_group`].
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }

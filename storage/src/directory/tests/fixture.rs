@@ -55,8 +55,8 @@ pub(super) async fn alias(directory: &Directory, at: &str, targets: &[&str]) {
     directory.create_alias(&alias).await.expect("created");
 }
 
-/// Returns the recipients as text, sorted by address, with `>` before each external address. If the address
-/// has no recipients, returns the name of the resolution's result.
+/// Returns the recipients of `at` as sorted text, with `>` before each address in `forwards`. If there are no
+/// recipients, returns `not local` or `unknown`.
 pub(super) async fn recipients(directory: &Directory, at: &str) -> String {
     let found = directory.resolve(&address(at)).await;
     match found.expect("resolves") {
