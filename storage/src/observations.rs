@@ -9,8 +9,8 @@ use crate::kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transact
 use crate::limits::OBSERVATION_DAYS;
 use crate::types::OperationId;
 
-/// What was observed. The discriminants are part of stored keys and must never change. They occupy the same
-/// key position as the discriminants of [`crate::reports::ReportKind`].
+/// What was observed. The discriminants are part of stored keys and must never change. They must also differ
+/// from the discriminants of [`crate::reports::ReportKind`], which occupy the same key position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Observed {

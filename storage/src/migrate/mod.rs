@@ -3,7 +3,7 @@
 //!
 //! Reading order: `MigrationState` and the markers that store it (which installation may serve), the key
 //! ranges to copy and to skip, pages and their differences, checksums, retries, [`MetadataMigration`] (the
-//! whole process). [`ObjectMigration`] copies the objects with message bodies.
+//! whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
 
 mod checksum;
 mod diff;

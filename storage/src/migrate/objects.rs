@@ -88,8 +88,8 @@ impl ObjectMigration {
     /// `None` while a running server has exclusive access to the source's metadata; the target is then not
     /// given an ownership marker yet.
     pub fn new(source: Bucket, target: Bucket, progress_db: Database, identity: Option<Identity>) -> Self {
-        // If the source once had the ownership marker and now lacks it, the source is either not mounted or a
-        // different bucket.
+        // If the metadata records that the source bucket has the ownership marker, require that marker. A
+        // source without it is either not mounted or a different bucket.
         let known = identity.map(|Identity(claim)| claim).filter(|claim| claim.is_placed);
         let claimed =
             identity.map(|Identity(claim)| ExpectedOwner { is_placed: false, is_used: false, ..claim });

@@ -1,6 +1,6 @@
 //! Tests that a migration ends with the target equal to the source. This must hold even if the migration is
 //! killed between any two batches, the source changes, and commits have unknown outcomes. Also tests that
-//! every other problem gets its own error.
+//! each problem that stops a migration is reported with a specific error.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

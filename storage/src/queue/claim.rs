@@ -96,8 +96,8 @@ impl Queue {
         Ok(due.into_iter().filter(|id| !unreadable.contains(*id)).take(limit).collect())
     }
 
-    /// Claims the entries in `unknown_claims` and clears that list. The list is kept if the outcome is
-    /// unknown again, or if the caller is cancelled.
+    /// Claims the entries in `unknown_claims` and clears that list. The list is kept for the next call after
+    /// a temporary error, such as an unknown commit outcome, or if the caller is cancelled.
     async fn claim(&self, horizon: &mut DueIndexCache, now: Timestamp) -> Result<Vec<Claim>> {
         let ids = &horizon.unknown_claims;
         if ids.is_empty() {

@@ -6,14 +6,14 @@ use crate::Result;
 use crate::kv::{RangeOptions, Transaction};
 use crate::types::{QueueId, Timestamp};
 
-/// Due time of the first entry of each shard, as last read. Invariant: while the wake-up counters are
-/// unchanged, the cached time is never later than the actual one. The cached time may be earlier, since
-/// removing an entry does not increment a counter.
+/// Due time of the first entry of each shard, as last read. Invariant: while the wake-up counters (see
+/// `entry::wakeup_key`) are unchanged, the cached time is never later than the actual one. The cached time
+/// may be earlier, since removing an entry does not increment a counter.
 #[derive(Default)]
 pub(super) struct DueIndexCache {
     signals: [Option<u64>; SIGNALS as usize],
     first_due: Vec<Option<Timestamp>>,
-    /// Entries that this node has tried to claim, with unknown outcome.
+    /// Entries that this node is about to claim, or has tried to claim with an unknown outcome.
     pub(super) unknown_claims: Vec<QueueId>,
 }
 

@@ -180,7 +180,7 @@ pub(super) fn claims(incarnation: Incarnation) -> KeyRange {
 
 /// Returns the key range of all claims.
 pub(super) fn all_claims() -> KeyRange {
-    // 0xff is the highest shard number, so the range ends with the subspace.
+    // `CLAIMED` is 0xff, the highest possible octet, so the range extends to the end of the subspace.
     KeyRange::new(Bytes::from_static(&[subspace::DUE, CLAIMED]), Bytes::from_static(&[subspace::DUE + 1]))
 }
 

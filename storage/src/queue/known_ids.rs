@@ -15,8 +15,8 @@ use crate::limits::{QUEUE_LISTED_BATCH, QUEUE_LISTED_OCTETS};
 use crate::types::QueueId;
 use crate::{Error, Result};
 
-/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet that identifies
-/// an id allocator.
+/// Second octet of these keys. It must differ from the octets that identify id allocators, which
+/// [`crate::kv::data_loss`] stores at the same key position.
 const QUEUE_IDS: u8 = b'q';
 
 fn key(id: QueueId) -> Bytes {

@@ -4,8 +4,9 @@
 //!
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
 //! them), heartbeats and the takeover of claims (when a node has stopped), entries that cannot be read,
-//! entries that may be committed late, the index of due times and waiting for the next entry. The module also
-//! stores each account's count of external recipients, and the queue ids that were known at a data loss.
+//! entries that may be committed late, the index of due times, and the wait for the next due entry. The
+//! module also stores each account's count of external recipients, and the queue ids that were known at a
+//! data loss.
 
 mod claim;
 mod due_index;

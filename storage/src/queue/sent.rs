@@ -20,8 +20,9 @@ use crate::{Error, Result};
 
 /// Length of a counting period. A period begins with its first message.
 const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
-/// Number of messages of one account that may be committed concurrently without an exact count. A message
-/// skips the read conflict if the remaining limit is at least `PARALLEL` times its number of recipients.
+/// Number of messages of one account that may be committed concurrently without an exact count. An exact
+/// count needs a read conflict on the counter. A message skips that conflict if the remaining limit is at
+/// least `PARALLEL` times the message's number of recipients.
 const PARALLEL: u64 = 100;
 
 /// The number of external recipients of one message, and the daily limit of its sender.

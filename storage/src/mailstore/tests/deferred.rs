@@ -153,7 +153,7 @@ async fn deferred_work_of_any_length_completes() {
     house.db.close().await;
 }
 
-/// The purges of all mailboxes are due at the same midnight.
+/// The purges of all mailboxes become due at the same midnight, so many purges can be waiting at once.
 #[tokio::test]
 async fn purges_do_not_delay_other_tasks() {
     let engine = InterceptedEngine::new(MemoryEngine::new(), |call| {
@@ -192,7 +192,8 @@ async fn purges_do_not_delay_other_tasks() {
     tasks.wait().await;
 }
 
-/// A mail client can create and delete this many mailboxes within the retention time.
+/// An account can have `MANY` mailbox records: a mail client can create and delete that many mailboxes within
+/// the retention time.
 #[tokio::test]
 async fn account_with_many_mailboxes_is_deleted() {
     let house = Fixture::on_disk().await;

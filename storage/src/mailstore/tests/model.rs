@@ -160,8 +160,8 @@ pub(super) fn flags_of(bits: u8) -> Flags {
 }
 
 impl Command {
-    /// Adapts the command to run concurrently with another one: removes the quota, which concurrent commands
-    /// may exceed, and limits sets to UIDs that the client has seen.
+    /// Adapts the command to run concurrently with another one. Removes the quota, because concurrent
+    /// commands may exceed it. Also restricts the command's UID set to UIDs that the client has seen.
     pub(super) fn beside_another(mut self, seen: &Mailboxes) -> Self {
         let within = |mailbox: usize, set: &mut (u32, u32)| {
             let last = seen[mailbox].last_uid.max(1);
@@ -324,7 +324,7 @@ pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usiz
 
 /// Applies a COPY that used a bulk insert. Such a COPY reads its messages in batches, so each copy may or may
 /// not include the changes of a concurrent command. `early` is the state before that command, and `late` is
-/// the state after it.
+/// the state after it. Returns false if the COPY's result cannot be explained by these two states.
 pub(super) fn copied_between(
     mailboxes: &mut Mailboxes,
     done: &Done,

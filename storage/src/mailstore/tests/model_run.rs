@@ -256,7 +256,8 @@ impl Run {
     /// existing messages still hold bodies.
     async fn end(self) {
         self.house.check().await;
-        // Messages that the first round deletes are purged on a later day.
+        // Run the tasks twice. The first run may itself expunge messages, which are purged only on a later
+        // day.
         for days in [0, 2] {
             let later = Fixture::in_two_days().plus(Duration::from_secs(days * 86_400));
             self.house.store.run_due_tasks(later).await.expect("works");

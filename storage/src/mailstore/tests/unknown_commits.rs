@@ -125,8 +125,8 @@ async fn hidden_blocks(house: Fixture, engine: &FaultyEngine) {
     }
 }
 
-/// The delivery succeeds even if the engine is unavailable between the commits. It also succeeds on a single
-/// node, where views are not checked against the store.
+/// The delivery succeeds even if the engine is unavailable between its commit attempts. The open view must
+/// show the message too, although on a single node views are not normally checked against the store.
 #[tokio::test]
 async fn delivery_succeeds_after_repeated_unknown_commits() {
     let engine = FaultyEngine::new(1);

@@ -28,7 +28,7 @@ async fn idle_views_are_evicted_over_memory_limit() {
     house.store.run_due_tasks(Timestamp::now()).await.expect("works");
     let is_there = |mailbox: &MailboxId| house.store.inner.views.find(mailbox_key(*mailbox)).is_some();
     assert_eq!(others.iter().map(is_there).collect::<Vec<_>>(), [false, false, true, true]);
-    // The view in use is the oldest one, and still gets commits.
+    // The view `held` was opened first, but it is in use, so it is not evicted and commits still update it.
     house.append(house.inbox, 30, &Flags::default()).await;
     house.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!((held.snapshot().len(), others.iter().filter(|mailbox| is_there(mailbox)).count()), (50, 1));

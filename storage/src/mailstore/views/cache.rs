@@ -73,8 +73,8 @@ impl ViewCache {
         Ok(view)
     }
 
-    // Summing up the memory of all views is slow. It happens only in three cases: for every 64th view, when
-    // the number of views is at its limit, and periodically in the background.
+    // Summing up the memory of all views is slow. It happens only in three cases: before every 64th view is
+    // added; when the number of views is at its limit; and periodically in the background.
     fn ensure_capacity(&self, views: &mut HashMap<MailboxKey, Arc<View>>) -> Result<()> {
         if views.len() >= self.most_views {
             self.evict_idle(views, self.most_views - self.most_views.div_ceil(8));

@@ -22,8 +22,8 @@ impl View {
         told
     }
 
-    /// Returns whether the task that watches other nodes may end. It may end if no session has subscribed
-    /// meanwhile, or if another task has taken over.
+    /// Returns whether the task that watches other nodes may end, now that its last receiver was dropped. The
+    /// task may end if no session has subscribed since then, or if a new task has taken over.
     fn stop_watching(&self) -> bool {
         self.follows_others.store(false, Ordering::Release);
         self.modseq_updates.is_closed() || self.follows_others.swap(true, Ordering::AcqRel)

@@ -128,7 +128,7 @@ impl BulkInsertBatch {
     }
 }
 
-/// Reads the mailbox's reservation from the key of its deferred task.
+/// Reads the mailbox's UID reservation, which is the value of the deferred task with the key `work`.
 async fn reserved_by(tx: &mut Transaction, work: &[u8]) -> Result<Option<UidReservation>> {
     tx.get(work).await?.map(|value| UidReservation::decode(&value)).transpose()
 }
@@ -147,7 +147,7 @@ impl MailStore {
         self.roll_back_abandoned(mailbox).await?;
         let _turn = self.inner.locks.lock(mailbox).await;
         // Read the clock once, so that every attempt of the transaction writes the same reservation. After a
-        // commit with an unknown outcome, there may be no way to tell which attempt was committed.
+        // commit with an unknown outcome, it may be impossible to find out which attempt was committed.
         let since = self.inner.db.now().await?;
         let reserve = async |tx: &mut Transaction| {
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
@@ -214,8 +214,8 @@ impl MailStore {
             } else {
                 let filled = UidReservation { count: block.next - block.first_uid(), ..block.reservation };
                 edit.publish(filled, block.counters, &block.changes);
-                // Always list the mailbox as having new documents. The indexer finds out whether the messages
-                // really contain any.
+                // Always schedule the mailbox for the indexing of attached documents. The indexer finds out
+                // whether the new messages really contain any.
                 schedule_documents(tx, mailbox);
             }
             tx.clear(block.work().key());

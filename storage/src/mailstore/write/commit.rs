@@ -78,9 +78,9 @@ impl MailStore {
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
     {
         // Holds the result of the last attempt that ran the closure. This result is correct even if a retry
-        // finds that an earlier attempt was committed. Any attempt in between read the same state as the
-        // committed attempt, and then conflicted with its writes. The same state gives the same result,
-        // provided that the closure uses no clocks or random numbers.
+        // finds that an earlier attempt was committed. If a later attempt also ran the closure, it read the
+        // same state as the committed attempt, and then conflicted with that attempt's writes. The same state
+        // gives the same result, provided that the closure uses no clocks or random numbers.
         let last = Mutex::new(None);
         let once = async |tx: &mut Transaction| {
             let result = body.call(tx).await?;

@@ -47,7 +47,7 @@ impl DeliveryBatches {
         Ok(true)
     }
 
-    /// Takes the next batch. Removes the queue if it is empty.
+    /// Takes the next batch. If the queue is already empty, removes the queue and returns an empty batch.
     pub(in crate::mailstore) fn next_batch(&self, key: &LaneKey) -> Vec<PendingDelivery> {
         let mut lanes = self.0.lock();
         let Some(lane) = lanes.get_mut(key) else { return Vec::new() };

@@ -33,7 +33,7 @@ pub(in crate::mailstore) fn retain_expunged(
     tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
 }
 
-/// Schedules the purge of the messages that were expunged on this day.
+/// Schedules the purge of the messages that were expunged on the same day as `at`.
 pub(in crate::mailstore) fn schedule_purge(tx: &mut Transaction, mailbox: MailboxKey, at: Timestamp) {
     tx.set(DeferredTask::Purge { day: at.day(), mailbox }.key(), Bytes::new());
 }
