@@ -144,8 +144,9 @@ pub struct MessageMetadata {
 pub enum MailboxTarget {
     /// INBOX.
     Inbox,
-    /// The first mailbox by name with that special use. If there is none, the mailbox with the standard name
-    /// is used, and created if necessary. If the special use has no standard name, INBOX is used.
+    /// The mailbox with that special use; if there are several, the first in order of name. If there is none,
+    /// the mailbox with the standard name is used, and created if necessary. If the special use has no
+    /// standard name, INBOX is used.
     SpecialUse(SpecialUse),
     /// The mailbox with that id; `NotFound` if it was deleted.
     Mailbox(MailboxId),

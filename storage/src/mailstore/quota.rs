@@ -68,7 +68,7 @@ impl QuotaHeadroom {
         Ok(room)
     }
 
-    /// Deducts octets that are already granted, without checking the remaining quota.
+    /// Deducts the octets of messages that were already accepted, without checking the remaining quota.
     pub(super) fn deduct(&mut self, octets: u64) {
         for room in [&mut self.account_octets, &mut self.domain_octets] {
             *room = room.map(|room| room.saturating_sub(octets));

@@ -52,8 +52,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Finds the next data loss for which all UIDNEXT values were recorded, and returns its number. The
-    /// search starts after loss number `losses`.
+    /// Returns the number of the first recorded data loss after loss number `losses`. `None` if there is
+    /// none, or if its UIDNEXT records do not cover all mailboxes.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }

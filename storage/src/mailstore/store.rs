@@ -38,8 +38,8 @@ pub struct MailStoreConfig {
     pub task_interval: Duration,
     /// Memory for opened parts of the search index, in octets.
     pub index_cache_octets: u64,
-    /// Returns whether a message with this summary contains documents, which can be searched only through the
-    /// search index.
+    /// Returns whether a message with this summary has attached documents, which can be searched only through
+    /// the search index.
     pub has_documents: fn(&[u8]) -> bool,
 }
 

@@ -47,7 +47,8 @@ pub struct StoreFlags<'a> {
     pub change: &'a FlagChange,
     /// Messages with a later MODSEQ are left unchanged.
     pub unchanged_since: Option<ModSeq>,
-    /// The user whose per-user `\Seen` flags are changed. If `None`, the common flag changes.
+    /// If set, a change of `\Seen` applies only to this user's own flag. If `None`, it applies to the common
+    /// `\Seen` flag, which is stored with the message.
     pub own_seen: Option<AccountId>,
 }
 

@@ -38,8 +38,9 @@ fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
 
 impl MailStore {
     // Deletes the messages that were expunged from the mailbox up to `cutoff`. If the account has a legal
-    // hold, deletes only uploads and the records of moved messages. In that case the task is scheduled again
-    // for today, so that old tasks do not pile up.
+    // hold, deletes only uploads (see `MailStore::retain`) and the records of moved messages. A task for
+    // today then replaces this task, so that the held messages are checked again later and old tasks do not
+    // pile up.
     pub(super) async fn purge(
         &self,
         day: u32,

@@ -33,7 +33,8 @@ impl MailStore {
                 Err(error) => return Err(error),
             }
             if self.status(old.account, old.mailbox).await?.messages == 0 {
-                // The next run continues once the bulk insert in progress has ended.
+                // The old mailbox is empty, so a bulk insert in progress has prevented its deletion. A later
+                // run of this task continues after that bulk insert has ended.
                 return Ok(false);
             }
         }

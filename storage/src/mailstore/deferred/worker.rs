@@ -126,8 +126,8 @@ impl MailStore {
     }
 
     // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
-    // entries, so that a concurrent reader never misses a change. The reader may get more changes than it
-    // needs.
+    // entries, so that a concurrent reader can detect the gap and never misses a change. At worst, the reader
+    // gets more changes than it needs.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
         let shorten = async |tx: &mut Transaction| {

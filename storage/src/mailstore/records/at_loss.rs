@@ -15,8 +15,8 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
 use crate::types::{MailboxKey, Uid};
 
-/// Second octet of these keys. In [`crate::kv::data_loss`] the same position holds the octet that identifies
-/// an id allocator.
+/// Second octet of these keys. It must differ from the second octet of the keys in [`crate::kv::data_loss`],
+/// which use the same subspace. In those keys, the second octet identifies an id allocator.
 const UIDS: u8 = b'u';
 
 fn of_loss(loss: u64) -> KeyWriter {
@@ -37,8 +37,8 @@ pub(in crate::mailstore) fn finish(tx: &mut Transaction, loss: u64) {
     tx.set(of_loss(loss).finish(), Bytes::new());
 }
 
-/// Returns the number of the first loss after `loss` that has complete records. If several losses happen
-/// without a server start between them, only the last one is recorded.
+/// Returns the number of the first recorded loss after `loss`; `None` if there is none, or if its records are
+/// incomplete. If several losses happen without a server start between them, only the last one is recorded.
 pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, loss: u64) -> Result<Option<u64>> {
     let all = KeyRange::prefix(&KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).finish());
     let range = KeyRange::new(of_loss(loss + 1).finish(), all.end);

@@ -8,8 +8,8 @@ use crate::kv::Transaction;
 use crate::kv::record::Record;
 use crate::types::{AccountId, Timestamp};
 
-/// `A acct 4`: while this record exists, the purge keeps the account's expunged messages. The exceptions are
-/// uploads and the records of moved or restored messages, which are still purged.
+/// `A acct 4`: while this record exists, the purge keeps the account's expunged messages. The records of
+/// moved or restored messages are still purged, and so are uploads (see `MailStore::retain`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegalHold {
     /// When the hold began, by the store clock.

@@ -7,7 +7,7 @@
 
 use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 
-/// A text to look up, in its folded form.
+/// A text to look up, in its folded form: normalized in case, white space and Unicode composition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SearchPattern {
     pub(super) text: String,

@@ -129,9 +129,9 @@ pub(in crate::mailstore) fn due_until(day: u32) -> KeyRange {
     KeyRange::new(of_kind(DUE).finish(), of_kind(DUE).u32(day.saturating_add(1)).finish())
 }
 
-/// `x n is_later account mailbox`: the mailbox may have documents that are not indexed. `is_later` is 0 if
-/// the mailbox's index is being rebuilt, and 1 if the mailbox has new documents. Rebuilds are processed
-/// first.
+/// `x n is_later account mailbox`: the mailbox may have attached documents that are not indexed. `is_later`
+/// is 0 if the mailbox's index is being rebuilt, and 1 if the mailbox has new documents. Rebuilds therefore
+/// sort first, and are processed first.
 pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> Bytes {
     of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }

@@ -14,7 +14,7 @@ pub(super) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct WordRun {
     /// Whether the run's writing system puts no spaces between words. Such runs are stored as overlapping
-    /// pairs.
+    /// pairs of characters.
     pub(super) is_unspaced: bool,
     pub(super) range: Range<usize>,
 }

@@ -30,7 +30,8 @@ pub struct IndexPartWriter {
 }
 
 impl IndexPartWriter {
-    /// Adds a message: its header text and its body text in folded form. UIDs must ascend.
+    /// Adds a message: its header text and its body text, both in the same folded form as a `SearchPattern`.
+    /// UIDs must ascend.
     pub async fn push(&mut self, uid: Uid, mut header: String, mut body: String) -> Result<()> {
         if header.len() + body.len() <= INDEX_OFFLOAD_OCTETS {
             self.table.push(uid, &header, &body);

@@ -44,7 +44,8 @@ pub(in crate::mailstore) async fn keep_rights_in_deletion(
     write_acl(tx, domain, mailbox, None).await
 }
 
-/// Gives `acl` to each inferior that has no list of its own and does not inherit one from another inferior.
+/// Gives `acl` to the topmost mailboxes below `name`, except those that have a list of their own. Deeper
+/// mailboxes need no copy, because they inherit from the topmost ones.
 async fn keep_rights_below(
     tx: &mut Transaction,
     domain: DomainId,

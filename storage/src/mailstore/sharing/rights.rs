@@ -26,7 +26,7 @@ impl Rights {
     pub const WRITE: Self = Self(1 << 3);
     /// `i`: add messages.
     pub const INSERT: Self = Self(1 << 4);
-    /// `p`: send mail in the name of a team.
+    /// `p`: send mail from the address of a shared account (a team).
     pub const POST: Self = Self(1 << 5);
     /// `k`: create mailboxes below this mailbox.
     pub const CREATE: Self = Self(1 << 6);

@@ -15,8 +15,9 @@ const SMALL_CHUNK_MESSAGES: usize = SNAPSHOT_CHUNK_MESSAGES / 4;
 /// messages on average. The runs then add at most an eighth to the chunk's memory.
 const LONG_RUN_MESSAGES: usize = 16;
 
-/// Maximum messages in a chunk that was loaded as long runs. The time to open a mailbox grows with the number
-/// of its chunks, so these chunks are larger than others. They are split before they are changed.
+/// Maximum messages in a chunk that is kept in run-length form when a mailbox is loaded. These chunks are
+/// larger than others, because the time to open a mailbox grows with the number of its chunks. They are split
+/// before they are changed.
 const LOADED_CHUNK_MESSAGES: usize = 8 * SNAPSHOT_CHUNK_MESSAGES;
 
 /// Messages in order of UID, as columns of equal length.
@@ -78,8 +79,8 @@ impl Columns {
 /// Consecutive messages of a snapshot. A snapshot never contains an empty chunk.
 #[derive(Debug)]
 pub(in crate::mailstore) struct Chunk {
-    /// The messages as columns. If not set, they are computed from `runs` on first use. This can wait because
-    /// opening a mailbox needs only the totals of its chunks.
+    /// The messages as columns. If not set, they are computed from `runs` on first use. Opening a mailbox
+    /// does not compute them, because it needs only the totals of each chunk.
     columns: OnceLock<Columns>,
     runs: Box<[Run]>,
     messages: u32,

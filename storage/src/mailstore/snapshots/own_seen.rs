@@ -32,7 +32,8 @@ pub(in crate::mailstore) struct SeenOverlay {
     chunks: Vec<(Arc<Chunk>, DerivedChunks)>,
 }
 
-/// One entry for every [`SNAPSHOT_CHUNK_MESSAGES`] messages of a common chunk; `None` if it is out of date.
+/// The user's chunks for one common chunk: one entry for every [`SNAPSHOT_CHUNK_MESSAGES`] messages. An entry
+/// is `None` if it is out of date and must be derived again.
 type DerivedChunks = Vec<Option<Arc<Chunk>>>;
 
 impl SeenOverlay {

@@ -282,7 +282,8 @@ impl Snapshot {
     }
 }
 
-// Writes the chunk, and copies only the parts of it that are edited. Removes the edits that precede it.
+// Appends the chunk to `writer` with the edits applied, and copies only the edited parts of the chunk.
+// Advances `edits` past the edits that end before the chunk's first UID.
 fn advance_chunk(
     chunk: &Arc<Chunk>,
     edits: &mut &[RangeEdit],

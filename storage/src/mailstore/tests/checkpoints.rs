@@ -165,7 +165,8 @@ async fn read_while_it_changes(house: Fixture) {
             let head = keys::outline_head(mailbox_key(house.inbox));
             while !stop.load(Ordering::Acquire) {
                 let known = house.db.begin().get(&head).await.expect("reads");
-                // Alternately delete and write the checkpoint, so that the message records are read too.
+                // Alternately delete and write the checkpoint, so that the reader sometimes has to load the
+                // mailbox from the message records.
                 match known {
                     Some(_) => house.write(head.clone(), None).await,
                     None => house.outline(house.inbox).await,

@@ -257,7 +257,7 @@ async fn remote_view_catches_up_from_change_log() {
     let after = view.refresh().await.expect("reads");
     let changes = before.diff(&after);
     assert_eq!((changes.expunged, changes.flags, changes.added), (vec![6], vec![5], 1));
-    // Only the changed chunks were read. The unchanged chunks are shared with the earlier snapshot.
+    // The mailbox was not loaded again: the unchanged chunks are shared with the earlier snapshot.
     assert!(after.chunks.iter().any(|chunk| before.chunks.iter().any(|known| Arc::ptr_eq(chunk, known))));
     let own = house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot();
     assert_eq!(flat(&after), flat(&own));
