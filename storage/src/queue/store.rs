@@ -36,8 +36,8 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            // The timeout expires at the fourth check after the last heartbeat was seen. That check comes at
-            // most 25 seconds after that heartbeat was written.
+            // Checks are 5 seconds apart. One check sees a stopped node's last heartbeat, and the timeout
+            // expires four checks later. That is at most 25 seconds after the heartbeat was written.
             takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }
@@ -82,7 +82,8 @@ pub struct Counts {
 }
 
 impl Queue {
-    /// Opens the queue as a new incarnation of this node, and writes its first heartbeat.
+    /// Opens the queue as a new incarnation (one run of this node), and writes the incarnation's first
+    /// heartbeat.
     pub async fn open(db: Database, bodies: BodyStore, config: QueueConfig) -> Result<Self> {
         let incarnation = Incarnation(rand::random());
         let clock = db.clock().await?;

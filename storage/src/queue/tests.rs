@@ -98,7 +98,8 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Expected entries, each with the claim that holds it: an index into all claims ever made.
+/// Expected entries. A claimed entry also has the index of its claim in `claims`, which lists all claims ever
+/// made.
 #[derive(Default)]
 struct Model {
     entries: BTreeMap<QueueId, (Entry, Option<usize>)>,
@@ -401,8 +402,8 @@ async fn worker_keeps_watches_that_did_not_fire() {
     assert_eq!(engine.watches_set() - before, 8 + ENTRIES - 1);
 }
 
-/// If a node repeated a heartbeat value, other nodes would take over entries that it has claimed since and is
-/// still delivering.
+/// A node may continue after a takeover and claim new entries. If it then repeated an earlier heartbeat
+/// value, other nodes would see no change, and would take over entries that it is still delivering.
 #[tokio::test]
 async fn returned_node_never_repeats_heartbeat() {
     let house = Fixture::new().await;

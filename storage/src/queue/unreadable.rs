@@ -15,7 +15,8 @@ use crate::types::QueueId;
 pub(super) struct UnreadableEntries(Mutex<BTreeSet<QueueId>>);
 
 impl UnreadableEntries {
-    /// Adds an entry. The entry is logged only the first time, so a retried transaction may repeat the call.
+    /// Adds an entry. The entry is logged only the first time, so a retried transaction can safely repeat the
+    /// call.
     pub(super) fn add(&self, id: QueueId, error: &Error) {
         let mut entries = self.0.lock();
         if entries.len() >= QUEUE_UNREADABLE {

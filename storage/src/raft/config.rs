@@ -28,8 +28,8 @@ pub struct GroupConfig {
     pub log_retention_octets: u64,
     /// Maximum age of a read version.
     pub transaction_life: Duration,
-    /// Initial interval between scans for live values. Applies to log segments that are kept only because
-    /// they hold separated values.
+    /// Initial interval between scans of a log segment for values that are still in use. A segment is scanned
+    /// only if it is kept just for its separated values (large values that stay in the log).
     pub value_look: Duration,
     /// Heartbeat and election timeouts.
     pub timing: ElectionTiming,
@@ -84,7 +84,7 @@ impl GroupConfig {
             election_timeout_min: millis(self.timing.election_min),
             election_timeout_max: millis(self.timing.election_max),
             enable_pre_vote: Some(true),
-            // `watch_membership` allows elections once this folder is a member.
+            // `watch_membership` enables elections once this replica is a member of the group.
             enable_elect: false,
             // A restarted leader does not know which entries were committed, so it must be elected again.
             enable_leader_restore: Some(false),

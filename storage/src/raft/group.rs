@@ -99,8 +99,9 @@ impl Group {
         self.identity.incarnation
     }
 
-    /// Returns whether a folder that has replaced an old copy is still waiting to be added to the group.
-    /// `node` and `incarnation` identify the new folder.
+    /// Returns whether the group still has to add the folder that `node` and `incarnation` identify. That is
+    /// the case if the folder has replaced an old copy (an outdated folder of that node), and the group still
+    /// records the old copy.
     pub fn awaits(&self, node: NodeId, incarnation: u64) -> bool {
         self.roster().known.get(&node.0).is_some_and(|known| has_replaced(*known, incarnation))
     }

@@ -18,8 +18,9 @@
 //!   it, and open it again once the cause is removed.
 //! - After the permanent loss of a majority, `inspect` and `force_single_voter` let the group continue with
 //!   one survivor.
-//! - [`ReplicaFolder`] replaces an old copy of a folder before the group is opened. [`Group::add_voter`] then
-//!   removes the node from the group and adds it again.
+//! - A folder that lacks data that its node has acknowledged is called an old copy. [`ReplicaFolder`]
+//!   replaces it with an empty folder before the group is opened. [`Group::add_voter`] then removes the node
+//!   from the group and adds it again.
 //!
 //! # Reading order
 //!

@@ -91,7 +91,7 @@ impl Wire for Mutation {
     fn take(input: &mut Reader) -> Result<Self> {
         let kind = input.octet()?;
         let key = take_key(input)?;
-        // The ten octets that the versionstamp replaces must exist.
+        // The versionstamp replaces ten octets at `offset`. All ten must be inside the key or the value.
         let stamped = |input: &mut Reader, within: Option<usize>| {
             let (offset, value) = (u64::take(input)?, Bytes::take(input)?);
             let room = within.unwrap_or(value.len()) as u64;

@@ -50,9 +50,9 @@ impl Group {
         *since = is_silent.then(|| since.unwrap_or_else(Instant::now));
     }
 
-    /// Returns how long this node's disk has been stalled with log entries pending; zero if the disk
-    /// works. A node with an unresponsive disk cannot be relied on, even if some of its commits
-    /// reach another leader.
+    /// Returns how long this node's disk has been stalled with log entries pending; zero if the disk works. A
+    /// node with an unresponsive disk cannot be relied on, even if it can still send some commits to the
+    /// leader on another node.
     pub fn disk_silence(&self) -> Duration {
         self.disk_silent_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }

@@ -200,8 +200,9 @@ impl Group {
         metrics.last_log_index.is_none() && metrics.membership_config.nodes().next().is_none()
     }
 
-    /// Removes a member if its node has replaced the member's folder. The replaced folder was an old copy and
-    /// will not vote again. The new folder takes no part in the group until the removal is committed.
+    /// Removes `node` from the group if the node has replaced the folder with which it joined. The replaced
+    /// folder was an old copy (it lacked data that the node had acknowledged) and will not vote again. The
+    /// new folder takes no part in the group until the removal is committed.
     async fn remove_replaced_member(&self, node: u64) -> Result<(), ChangeError> {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let Some(member) = members.get_node(&node) else { return Ok(()) };

@@ -59,9 +59,9 @@ impl MemberHistory {
     }
 
     /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if the history
-    /// records another folder for that id, unless the folder with `incarnation` has replaced that folder.
-    /// This exception is needed because a lagging member first learns of the replacement from the new folder
-    /// itself.
+    /// records another folder for that id. As an exception, a folder that has replaced the recorded one is
+    /// accepted. The reason is that a lagging member does not have the replacement in its history yet, and
+    /// first learns of it from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {
@@ -74,7 +74,8 @@ impl MemberHistory {
     }
 }
 
-/// Returns the recovery epoch of a membership, which is the highest epoch among its members.
+/// Returns the era of a membership: how many times the group has been reduced to one survivor. This is the
+/// highest `era` among its members.
 pub(in crate::raft) fn era_of(members: &GroupMembership) -> u64 {
     members.nodes().map(|(_, voter)| voter.era).max().unwrap_or(0)
 }

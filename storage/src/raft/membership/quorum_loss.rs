@@ -20,7 +20,8 @@ use crate::{Error, Result, limits};
 /// acknowledged them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SurvivorState {
-    /// Number of entries in the survivor's log. Entries that were never acknowledged are kept too.
+    /// Number of entries in the survivor's log. A recovery keeps even the entries that were never
+    /// acknowledged.
     pub log_entries: u64,
     /// Term of the last entry.
     pub last_term: u64,

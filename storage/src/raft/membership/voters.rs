@@ -10,9 +10,10 @@ use crate::raft::rpc::transport::NodeId;
 
 /// Reports the current voters to the router and the remote engine. The task ends when the group does.
 ///
-/// Allows elections once this folder is a member. A folder that replaces an old copy first receives the
-/// group's history, in which the old copy may have been the only voter. If elections were allowed earlier,
-/// the node would elect itself at once.
+/// Allows elections once this folder is a member. Until then, a folder that replaces an old copy is receiving
+/// the group's history. At some point in that history the old copy, which has the same node id, may have been
+/// the only voter. If elections were already allowed, the node would elect itself as soon as it reached that
+/// point.
 pub(in crate::raft) async fn watch_membership(group: Weak<Group>) {
     let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
     loop {

@@ -14,7 +14,7 @@ use super::transport::{CallError, CallTimeouts, NodeId};
 use crate::types::Backoff;
 use crate::{Error, Result, limits};
 
-/// After a voter fails, the router tries all other voters first for this long.
+/// For this long after a voter has failed, the router tries that voter last.
 const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 
 /// This node's own replica, as the router uses it.
@@ -207,16 +207,16 @@ impl Router {
         }
     }
 
-    /// Returns the next voter to call. Every second attempt ignores the cached leader, which may be stale.
+    /// Returns the next voter to call. The cached leader may be stale, so only one attempt in two uses it.
     fn voter(&self, turn: usize, asked: &mut Vec<NodeId>, is_leader_meant: bool) -> Option<NodeId> {
         let leader = self.likely_leader().filter(|_| is_leader_meant && turn.is_multiple_of(2));
         leader.or_else(|| self.known.lock().next(self.exchange.node, asked))
     }
 }
 
-/// Returns the timeouts for a call to one node. A request that must not be resent has `CALL_TIMEOUT` to be
-/// sent. If it is still unsent by then, another node is tried. Once the request is sent, its response may
-/// take all the remaining time.
+/// Returns the timeouts for a call to one node. If a request must not be resent, `CALL_TIMEOUT` limits only
+/// the sending. If the request is still unsent after that time, another node is tried. Once the request is
+/// sent, its response may take all the remaining time.
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(limits::CALL_TIMEOUT), answer: left },

@@ -28,9 +28,9 @@ pub enum Channel {
     Snapshots,
     /// Transactions: reads and commits.
     Transactions,
-    /// Long polls for a change of a key.
+    /// Long-poll requests that wait for a key to change.
     Watches,
-    /// Long polls until a node has applied a directory change. Not used by groups.
+    /// Long-poll requests that wait until a node has applied a directory change. Not used by groups.
     Changes,
 }
 

@@ -21,7 +21,8 @@ pub(in crate::raft) struct SnapshotTransfers {
 
 struct TransferState {
     transfer: u64,
-    // The target has all entries up to this index, in openraft's numbering.
+    // The target has all entries up to this index. The index is in openraft's numbering, which is one lower
+    // than that of the write-ahead log.
     matched: u64,
     heard: Instant,
     is_sent: bool,

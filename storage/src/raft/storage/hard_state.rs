@@ -166,7 +166,7 @@ fn record(half: &[u8]) -> Option<Bytes> {
 }
 
 fn read_halves(halves: &[Vec<u8>; 2], is_new: bool) -> Result<HardState> {
-    // A file contains nothing but zeros only if its creation was interrupted.
+    // If the file is all zeros and there is no log yet, the file's creation was interrupted.
     if is_new && halves.iter().flatten().all(|octet| *octet == 0) {
         return Ok(HardState::default());
     }

@@ -1,8 +1,8 @@
 //! Identity of a group's folder: group, node and incarnation. The incarnation is a random number, drawn when
 //! the folder is created. If a node restarts with an empty folder under its old id, the incarnation differs.
 //! The group then rejects the node's votes, because the node may already have voted with the lost folder. A
-//! folder that replaces an old copy has a slightly higher incarnation, so that all members know which of the
-//! two is newer.
+//! folder that replaces an old copy (an outdated folder of the same node) gets a slightly higher incarnation
+//! than that copy, so that all members know which of the two is newer.
 
 use std::path::Path;
 
@@ -22,8 +22,9 @@ pub(in crate::raft) struct ReplicaIdentity {
 wire_fields!(ReplicaIdentity { group, node, incarnation });
 
 const NAME: &str = "identity";
-/// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
-/// the old copy may be in use on two machines and be replaced on both.
+/// Maximum increase of the incarnation when an old copy is replaced. The same old copy may be in use on two
+/// machines and be replaced on both. The actual increase is random, so that the two new folders get different
+/// incarnations.
 const SUCCESSOR_STEP: u64 = 1 << 32;
 /// Largest difference between the incarnations of two folders if one has replaced the other: 65,536 times
 /// `SUCCESSOR_STEP`.

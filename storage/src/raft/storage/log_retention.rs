@@ -74,8 +74,8 @@ impl LogRetention {
     }
 }
 
-/// Returns the highest index, in openraft's numbering, that may be purged. Entries that the tree still needs
-/// are kept. So is every segment that holds some of the last `kept_octets` of the log.
+/// Returns the highest index, in openraft's numbering, that may be purged. Keeps the entries that the tree
+/// still needs, and every segment that holds some of the last `kept_octets` of the log.
 fn upto(log: &LogStore, persisted: u64, kept_octets: u64) -> Option<u64> {
     let mut octets = 0;
     let segments = log.log().segments();

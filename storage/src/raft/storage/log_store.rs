@@ -97,8 +97,8 @@ impl LogStore {
         self.0.gate.is_closed()
     }
 
-    /// Waits until no task changes the folder, admits no new tasks, and ends all waits for the log. This call
-    /// blocks.
+    /// Stops admitting tasks that change the folder, and waits for the admitted ones to finish. Callers that
+    /// are still waiting for the log then get an error. This call blocks.
     pub(in crate::raft) fn close(&self) {
         self.0.gate.close();
         self.0.durable.send_modify(|durable| {

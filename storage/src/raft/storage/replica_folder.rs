@@ -77,8 +77,8 @@ impl ReplicaFolder {
         durable_fs::create_folder(&unfinished.0)?;
         unfinished.set_generation(Self::CURRENT)?;
         identity.successor().save(&unfinished.0)?;
-        // An earlier old copy is no longer needed, because the group had already begun to copy its state into
-        // this folder.
+        // An old copy from an earlier replacement is no longer needed, because the folder that replaced it
+        // had already begun to receive the group's state.
         self.delete_old_copy()?;
         self.rename(&self.0, &self.old_copy())?;
         self.rename(&unfinished.0, &self.0)

@@ -251,8 +251,8 @@ impl StateMachine {
 }
 
 impl ReplicaState {
-    /// Publishes the version before the entry's callers get their result, so that they can read their own
-    /// writes.
+    /// Publishes the latest version. This happens before the entry's transactions return to their callers, so
+    /// that the callers can read their own writes.
     fn note_version(&self) {
         let version = self.store().latest_version();
         self.progress.send_modify(|progress| progress.version = version);

@@ -21,7 +21,8 @@ const MOVES: u64 = 30;
 /// Number of times that the leader is disconnected during a history.
 const CUTS: u64 = 5;
 
-/// Number of attempts while the group has no leader, which may take a while on a busy machine.
+/// Number of attempts at a request while the group has no leader. An election may take a while on a busy
+/// machine.
 const TRIES: u32 = 6;
 
 /// An engine that keeps its cluster alive.
