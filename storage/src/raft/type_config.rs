@@ -37,7 +37,8 @@ pub(super) type RaftVoteResponse = VoteResponse<Types>;
 pub(crate) struct MemberInfo {
     /// Random number that identifies the member's folder.
     pub(crate) incarnation: u64,
-    /// How many times the group had been reduced to one survivor when the member joined.
+    /// How many times the group had been recovered from a single surviving member, at the time when this
+    /// member joined.
     pub(crate) era: u64,
 }
 

@@ -154,8 +154,8 @@ impl SimulatedFile {
     pub fn lose_power(&mut self, loss: &PowerLoss, random: &mut StdRng) {
         let mut durable = self.take_durable();
         let changes = std::mem::take(&mut self.unsynced);
-        // Only the first `until` changes affect the file's length. Whether one of these writes extends the
-        // file depends on the length that the earlier changes left.
+        // Only the first `until` changes affect the file's length. A write among them extends the file if it
+        // ends beyond the length that results from the earlier changes.
         let until = random.random_range(0..=changes.len());
         let mut moments = BTreeMap::new();
         for (at, (change, _)) in changes.iter().enumerate() {

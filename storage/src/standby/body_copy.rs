@@ -126,9 +126,9 @@ impl BodyCopy {
         self.copier.abort_uploads().await
     }
 
-    /// Regularly announces this standby to the primary region. That region then packs a segment only after
-    /// the standby has copied it. Announcements continue after a failed copy, because the next copy may
-    /// succeed.
+    /// Regularly announces this standby to the primary region. When that region then packs bodies into a
+    /// segment, it keeps them in the metadata until the standby has copied the segment. Announcements
+    /// continue after a failed copy, because the next copy may succeed.
     async fn announce(&self) {
         loop {
             let pause = match announce_standby(&self.metadata, self.node()).await {

@@ -17,8 +17,8 @@ use crate::types::Backoff;
 
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
-/// Packing may not have waited for the standby to copy a segment. In that case, this is the typical age of
-/// the oldest body in the segment.
+/// Typical age of the oldest body in a newly committed segment. Used for segments that the primary region has
+/// committed without waiting for the standby's copy.
 const PACKED_AGE: Duration = Duration::from_secs(60);
 
 /// Shared by the observer of the replica and the tasks that copy.
@@ -69,7 +69,7 @@ pub(super) struct Wanted {
 struct WaitingObject {
     octets: Option<u64>,
     origin: Origin,
-    /// Upper bound of the time at which the oldest message in the object was received.
+    /// Estimated time of receipt of the oldest message in the object. The message may be older.
     since: Instant,
     is_running: bool,
     retry_at: Option<Instant>,

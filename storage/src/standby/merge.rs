@@ -150,7 +150,7 @@ impl AccountMerge<'_> {
     }
 
     /// Returns whether the former primary region only moved or copied the message. That is the case if the
-    /// message came from a mailbox or a queue that this installation knew.
+    /// message was already in a mailbox or in the queue before the regions were separated.
     async fn was_elsewhere(&self, record: &MessageMetadata) -> Result<bool> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);
@@ -169,7 +169,8 @@ impl AccountMerge<'_> {
     }
 
     /// Returns whether the same message has arrived here too. That happens if a backup region handed the
-    /// message to the former primary region, never learned that this had succeeded, and sent it again.
+    /// message to the former primary region, never received the confirmation, and then sent the message to
+    /// this installation.
     async fn has_arrived(
         &self,
         record: &MessageMetadata,
@@ -203,8 +204,8 @@ impl AccountMerge<'_> {
         Ok(false)
     }
 
-    /// Returns the mailbox with the same id as `old`, even if it has another name now. If there is none,
-    /// returns the mailbox with the same name, and creates it if necessary.
+    /// Returns the mailbox with the same id and UIDVALIDITY as `old`, even if it has another name now. If
+    /// there is none, returns the mailbox with the same name, and creates it if necessary.
     async fn ensure_mailbox(&self, old: &Mailbox, account: AccountId) -> Result<MailboxId> {
         let present = self.mail.mailboxes(account).await?;
         let same_id = present.iter().find(|mailbox| mailbox.id == old.id);

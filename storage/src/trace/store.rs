@@ -28,8 +28,8 @@ impl TraceStore {
         Self { database, log: keys::Log::Trace }
     }
 
-    /// Creates a store for the audit log in this database. The audit log stores each change as a step, under
-    /// an id of its own.
+    /// Creates a store for the audit log in this database. The audit log stores each change as one step, and
+    /// gives each change a separate id.
     pub fn audit(database: Database) -> Self {
         Self { database, log: keys::Log::Audit }
     }

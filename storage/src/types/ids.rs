@@ -102,7 +102,7 @@ impl BodyId {
     }
 }
 
-/// Hash that identifies an imported message. The caller chooses what it hashes.
+/// Hash that identifies an imported message. The caller chooses the input of the hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ImportId(pub [u8; 16]);
 

@@ -10,8 +10,8 @@ fn key(cluster_key: &Secret<[u8; 32]>) -> RandomizedNonceKey {
     RandomizedNonceKey::new(&AES_256_GCM, cluster_key.expose()).expect("32 octets are an AES-256 key")
 }
 
-/// Encrypts a secret. Returns the random nonce, then ciphertext and tag. `context` says what the secret is for:
-/// it is authenticated, not stored.
+/// Encrypts a secret. Returns the random nonce, then ciphertext and tag. `context` says what the secret is
+/// for. The context is authenticated, but not stored.
 pub(crate) fn seal(cluster_key: &Secret<[u8; 32]>, context: &[u8], secret: &[u8]) -> Vec<u8> {
     let mut octets = secret.to_vec();
     let nonce = key(cluster_key).seal_in_place_append_tag(Aad::from(context), &mut octets);

@@ -90,8 +90,8 @@ impl UidSet {
         self.ranges.iter().map(move |range| uid(range.0)..=uid(range.1))
     }
 
-    /// Returns all UIDs in ascending order. There may be four billion, so intersect the set with a mailbox
-    /// first.
+    /// Returns all UIDs in ascending order. There may be four billion, so first intersect the set with the
+    /// UIDs that exist in the mailbox.
     pub fn iter(&self) -> impl Iterator<Item = Uid> + '_ {
         self.ranges.iter().flat_map(|range| (range.0..=range.1).filter_map(Uid::new))
     }

@@ -22,7 +22,7 @@ use crate::{Error, Result, limits};
 pub struct Config {
     /// Folder of the log, created if missing.
     pub folder: PathBuf,
-    /// Size at which each file is preallocated.
+    /// Size to which each file is preallocated.
     pub segment_octets: u64,
     /// Index of the first entry that must exist. Files that end before it are kept only for their separated
     /// values: large values that the LSM tree reads directly from the log.
@@ -57,7 +57,7 @@ pub struct SegmentInfo {
     pub is_value_only: bool,
 }
 
-/// The log. Dropping it stops its thread; unacknowledged entries may then be lost.
+/// The log. Dropping it calls [`Log::close`], which finishes the waiting jobs and stops the writer thread.
 pub struct Log {
     folder: PathBuf,
     files: Arc<dyn FileSystem>,
@@ -96,8 +96,8 @@ impl Log {
     /// position of each payload. `done` must not block. Results arrive in the order of the appends.
     ///
     /// Returns `Overloaded` if the queue is full. If the write fails, `done` gets `Unavailable` or
-    /// `DiskFull`. If an earlier append has failed, `done` gets `Unavailable`. After any of these errors the
-    /// log is unchanged.
+    /// `DiskFull`. If the entries do not follow the last entry, as happens when an earlier append has failed,
+    /// `done` gets `Unavailable`. After any of these errors the log is unchanged.
     pub fn append(
         &self,
         entries: Vec<Entry>,

@@ -1,5 +1,5 @@
-//! Write-ahead log: entries with ascending index and term, durable before they are acknowledged.
-//! Acknowledgements wait for nothing else; applying the entries is the caller's job.
+//! Write-ahead log: entries with ascending index and term, durable before they are acknowledged. The log does
+//! not wait for an entry to be applied: applying the entries is the caller's job.
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
 //! `SegmentList`, recovery of the whole log, `WriteQueue`, `Writer` (the thread that appends), `Log`.

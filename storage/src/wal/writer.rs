@@ -42,7 +42,7 @@ pub(super) struct ActiveSegment {
     pub(super) end: u64,
     pub(super) synced: u64,
     pub(super) allocated: u64,
-    /// True until a later record or a sync marker has recorded the last sync in the log.
+    /// Whether the last sync still has to be recorded in the file, by a later record or by a sync marker.
     pub(super) needs_sync_marker: bool,
 }
 
@@ -186,8 +186,8 @@ impl Writer {
         });
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file, even if
-            // creating the next one fails. A file whose creation failed may still exist after a power loss,
-            // and its first index must then follow the last entry of this file.
+            // creating the next one fails. After such a failure, the next file may still exist after a power
+            // loss. Its first index must then follow the last entry of this file.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);

@@ -146,7 +146,8 @@ async fn step_aside_and_come_back(befall: Trouble, told: &str, seed: u64) {
         }
         let trouble = group.status().stopped_reason.expect("has a reason");
         assert!(trouble.contains(told), "seed {seed}: {trouble}");
-        // This result depends on the free space of the real disk, which holds the trees.
+        // `can_reopen` checks the free space of the real disk, which holds the trees. It does not see that
+        // the simulated disk is still full.
         assert_eq!(group.can_reopen(), told == "no room", "{trouble}");
         // The stopped voter sends its requests to the other voters.
         let before = counted(&all.cluster.database(other)).await;
@@ -308,7 +309,7 @@ async fn lost_majority_recovers_only_with_confirmation() {
     let pending = database.run(async |tx| PendingSkip::of(tx, IdAllocator::Mail).await).await.expect("reads");
     assert!(pending.is_some(), "id allocators see the data loss");
     assert!(counted(&database).await >= 11);
-    // Folders of the lost voters may contain other data, so they must be rejected.
+    // The data of a lost voter may differ from the survivor's data, so its folder must be rejected.
     cluster.open(NodeId(3)).await.expect("opens");
     let again = cluster.groups[&last].add_voter(NodeId(3)).await;
     assert!(matches!(again, Err(Error::Exists(_))), "{again:?}");

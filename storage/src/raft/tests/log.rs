@@ -1,4 +1,5 @@
-//! Crashes during the installation of a snapshot, between the changes of the log and of the hard state.
+//! Tests recovery from a crash during the installation of a snapshot. The installation changes both the log
+//! and the hard state, and the crash may happen between these changes.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

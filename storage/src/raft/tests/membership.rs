@@ -221,8 +221,8 @@ async fn watch_fires_on_every_node() {
     }
 }
 
-/// Node 5 is down while node 4 replaces its folder. So when node 4 later leads, node 5 knows only the
-/// incarnation of node 4's old copy.
+/// Node 5 is down while node 4 replaces its folder. When node 5 returns, it knows only the incarnation of
+/// node 4's old folder, but must still accept node 4 as the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_old_copy_votes_and_leads_again() {
     let mut cluster = Cluster::of(5, 6).await;

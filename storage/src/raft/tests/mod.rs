@@ -211,7 +211,8 @@ async fn added(group: &Group, node: NodeId) {
     until_done(async || group.add_voter(node).await).await;
 }
 
-/// Adds a number exactly once, even if the response is lost.
+/// Increments the key `count` and writes a key for `number`. This takes effect only once per number, even if
+/// the response is lost.
 async fn count_once(database: &Database, number: u64) -> Result<()> {
     let operation = crate::types::OperationId::derived(&[b"count", &number.to_be_bytes()]);
     let add = async |tx: &mut Transaction| {

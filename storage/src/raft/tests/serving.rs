@@ -72,7 +72,7 @@ async fn commit_is_retried_if_never_applied() {
     cluster.net.add(NodeId(9), Arc::new(GroupRegistry::default()));
     let mut voters = vec![NodeId(9)];
     voters.extend(cluster.groups.keys());
-    // With four voters in the list, node 100 tries the first voter first.
+    // A node starts at list position `id % voters.len()`, so node 100 tries node 9 first.
     let outside = RemoteEngine::new("mail", NodeId(100), voters, cluster.net.of(NodeId(100)), cluster.life);
     let set = Mutation::Set(Bytes::from_static(b"key"), Bytes::from_static(b"value"));
     let commit = CommitRequest { mutations: vec![set], ..CommitRequest::default() };
@@ -97,7 +97,7 @@ async fn stalled_voter_delays_clients_only_once() {
     cluster.net.add(NodeId(9), Arc::new(Still));
     let mut voters = vec![NodeId(9)];
     voters.extend(cluster.groups.keys());
-    // With four voters in the list, node 100 tries the first voter first.
+    // A node starts at list position `id % voters.len()`, so node 100 tries node 9 first.
     let reader =
         RemoteEngine::new("mail", NodeId(100), voters.clone(), cluster.net.of(NodeId(100)), cluster.life);
     reader.read_version().await.expect("another voter answers");

@@ -81,8 +81,8 @@ async fn unneeded_raft_log_files_are_deleted() {
     }
 }
 
-/// The leader repeatedly tries to send the absent voter a snapshot, and an open snapshot blocks the deletion
-/// of log files.
+/// An open snapshot blocks the deletion of log files. The leader repeatedly tries to send a snapshot to the
+/// absent voter, so it must close the snapshot between attempts.
 #[tokio::test(flavor = "multi_thread")]
 async fn log_files_are_deleted_during_voter_outage() {
     let cluster = Cluster::of(3, 1).await;
@@ -146,7 +146,8 @@ async fn lagging_voter_receives_snapshot_during_writes() {
     wait_until(|| group.status().applied_entries >= others).await;
     stop.store(true, Ordering::SeqCst);
     let written = writer.await.expect("joins");
-    // The snapshot's version may precede the reconnection; the log provides the rest.
+    // The snapshot may have been taken before the voter reconnected. The voter gets later commits from the
+    // log.
     assert!(cluster.net.transfers() > 0, "a snapshot was sent");
     cluster.assert_equal().await;
     assert_eq!(counted(&cluster.database(behind)).await, written);

@@ -140,7 +140,7 @@ fn append_results_arrive_in_order() {
 /// Parts of a failed write must never be taken for an entry or for a damaged entry.
 #[test]
 fn partial_write_leaves_no_entry() {
-    // With a lower limit, the fault would cut off the write of the sync marker instead of the entry.
+    // If `cut` were below `HEADER_OCTETS`, the fault could hit the sync marker instead of the entry.
     for cut in (HEADER_OCTETS..1150).step_by(7) {
         let disk = SimulatedDisk::default();
         let log = open(&disk).expect("opens");
@@ -177,7 +177,7 @@ fn partial_end_marker_is_not_corruption() {
 /// caller is waiting for a result.
 #[test]
 fn failed_end_marker_closes_log() {
-    // If the marker was written before the power loss, nothing fails.
+    // The writer may write the marker before the power loss, and then nothing fails. So try up to 50 times.
     let ended = (0..50).any(|seed| {
         let disk = SimulatedDisk::default();
         let (told, fatal) = mpsc::channel();

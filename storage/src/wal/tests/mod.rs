@@ -179,7 +179,8 @@ fn purge_keeps_unexamined_files() {
     let places: Vec<Position> =
         (1..=10).map(|index| append(&log, vec![entry(index, 1000)]).expect("appends")[0]).collect();
     let looked_at = log.segments();
-    // Meanwhile the next file is started, and the previous file contains only entries that may be purged.
+    // This append starts a new file. The file that was active in `looked_at` can now be purged, but it must
+    // not be deleted.
     append(&log, vec![entry(11, SEGMENT_OCTETS as usize)]).expect("appends");
     let finished = looked_at.iter().zip(looked_at.iter().skip(1)).map(|(segment, _)| segment.first_index);
     log.purge(10, &finished.collect()).expect("purges");
