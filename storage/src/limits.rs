@@ -44,13 +44,13 @@ pub const SUMMARY_OCTETS: usize = 64 * 1024;
 /// Longest local header of a delivered message, in octets. The local header holds one recipient's
 /// Return-Path, Delivered-To and trace fields. It is stored in the same value as the summary.
 pub const PREFIX_OCTETS: usize = 16 * 1024;
-/// Maximum messages in one chunk of a snapshot, unless the chunk is unchanged since the mailbox was loaded.
-/// Changing one message copies its chunk (16 octets per message).
+/// Maximum messages in one chunk of a snapshot. Loading a mailbox can create larger chunks, which are split
+/// before their first change. Changing one message copies its chunk (16 octets per message).
 pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
 /// Size at which a change log value is closed, in octets. The value stays below [`VALUE_OCTETS`] even if its
 /// last change has the longest possible flags.
 pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
-/// A mailbox's change log is checked each time the mailbox has had this many commits.
+/// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
 /// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
 /// superset of the changes.
@@ -67,9 +67,9 @@ pub const CHECKPOINT_PART_UIDS: u32 = if cfg!(test) { 8 } else { 4096 };
 /// Longest part of a checkpoint, in octets: below [`VALUE_OCTETS`]. Outside unit tests, only a part with
 /// thousands of different keyword sets exceeds this limit.
 pub const CHECKPOINT_PART_OCTETS: usize = if cfg!(test) { 48 } else { 90_000 };
-/// Maximum parts of a checkpoint written in one transaction: 1 MB at most.
+/// Maximum parts of a checkpoint written in one transaction: 1 MB if each part takes 16 KiB.
 pub const CHECKPOINT_STEP_PARTS: usize = 64;
-/// A mailbox's checkpoint is checked each time the mailbox has had this many commits.
+/// Number of commits to a mailbox between two checks of whether its checkpoint must be renewed.
 pub const CHECKPOINT_CHECK_COMMITS: u64 = 256;
 /// A mailbox's checkpoint is also checked each time the mailbox has received this many new messages.
 pub const CHECKPOINT_CHECK_MESSAGES: u32 = 1024;
@@ -86,7 +86,7 @@ pub const CONCURRENT_READS: usize = 64;
 /// Maximum octets of changes that a view replays. With more changes, the view reloads the whole mailbox.
 pub const VIEW_CATCH_UP_OCTETS: usize = 4 << 20;
 /// Maximum messages read in one transaction while loading a whole mailbox. A step takes a few milliseconds.
-/// Fewer in unit tests, where mailboxes change between the steps.
+/// Fewer in unit tests, so that a test can change a mailbox between two steps.
 pub const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
 /// Memory of a view without its messages, in octets.
 pub const VIEW_OCTETS: u64 = 2 * 1024;
@@ -94,7 +94,7 @@ pub const VIEW_OCTETS: u64 = 2 * 1024;
 pub const VIEW_MESSAGE_OCTETS: u64 = 16;
 /// Memory per keyword in each flag set of a view, in octets.
 pub const VIEW_KEYWORD_OCTETS: u64 = 64;
-/// Maximum commit deltas that a view holds while an earlier one is missing.
+/// Maximum commit deltas that a view buffers because they arrived before the delta of an earlier commit.
 pub const VIEW_PENDING_PUSHES: usize = 64;
 /// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
 /// watch does not fire.
@@ -216,9 +216,9 @@ pub const TRANSACTION_ATTEMPTS: u32 = 64;
 /// repeated later takes effect again.
 pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long a commit's result is kept if only the caller knows its operation id. This time covers the
-/// caller's retries, plus the 23 hours by which the store clock may lag on a machine that was suspended. Each
-/// STORE, EXPUNGE, COPY or change of mailboxes stores a result of about 45 octets, so a million commands per
-/// day take 45 MB.
+/// caller's retries, plus a margin of 23 hours. The margin is for a machine that has just resumed from
+/// suspension, where the store clock lags by the length of the suspension. Each STORE, EXPUNGE, COPY or
+/// change of mailboxes stores a result of about 45 octets, so a million commands per day take 45 MB.
 pub const COMMIT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNKNOWN_TIMEOUT.as_secs());
 /// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
@@ -229,7 +229,8 @@ pub const RANGE_CHUNK_OCTETS: usize = 128 * 1024;
 /// Maximum watched keys of one engine, about 200 octets each. Beyond it watching fails with `Overloaded`, and
 /// the caller polls instead.
 pub const WATCHED_KEYS: usize = 100_000;
-/// Longest prefix of a cluster's keys in FoundationDB, in octets. Each write contains it up to three times.
+/// Longest prefix of a cluster's keys in FoundationDB, in octets. Each write contains the prefix up to three
+/// times: in its key and in both bounds of its conflict range.
 pub const FOUNDATIONDB_PREFIX_OCTETS: usize = 32;
 /// Timeout of a read from FoundationDB. Waiting longer is pointless: by then the read version has expired.
 pub const FOUNDATIONDB_READ_TIMEOUT: Duration = TRANSACTION_LIFETIME;
@@ -305,8 +306,8 @@ pub const LIST_NAME_OCTETS: usize = 40;
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
 pub const SCRIPT_NAME_CHARACTERS: usize = 128;
-/// Most personal aliases that a domain can allow each account. One transaction reads all aliases of an
-/// account.
+/// Highest limit that a domain can set for the number of personal aliases per account. One transaction reads
+/// all aliases of an account.
 pub const PERSONAL_ALIASES: u32 = 200;
 /// Maximum domains that one account administers. An account that must administer more can be made an
 /// administrator of the whole server.
@@ -371,8 +372,8 @@ pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
 pub const BODIES_BATCH: usize = 256;
-/// A read of at least this many bodies counts as a scan. A scan caches bodies from the local disk only when
-/// it reads them for the second time.
+/// A read of at least this many bodies counts as a scan. If the bodies are on the local disk, a scan adds a
+/// body to the cache only if that body was also read a short time ago.
 pub const BODIES_SCAN: usize = 32;
 /// Time after which packing and garbage collection commit their current transaction and begin a new one. The
 /// limit matters on a node far from the voters, where a full batch of [`BODIES_BATCH`] reads would take
@@ -526,8 +527,8 @@ pub const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Part of [`MEMBERSHIP_TIMEOUT`] within which a new voter must catch up, or a concurrent change must end. If
-/// that takes longer, the caller has to repeat its request.
+/// How long a membership change waits for a new voter to catch up, or for a concurrent change to end. The
+/// wait counts towards [`MEMBERSHIP_TIMEOUT`]. If the wait times out, the caller has to repeat its request.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 20 });
 /// Maximum entries that a learner may lag when it is promoted to a voter.
 pub const PROMOTION_LAG_ENTRIES: u64 = 64;
@@ -541,8 +542,8 @@ pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub const WATCH_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum concurrent reads and commits handled for other nodes.
 pub const CONCURRENT_CALLS: usize = 4096;
-/// Maximum total octets of the concurrent requests from other nodes, and of the ranges in their responses.
-/// Only requests longer than 4 KiB count.
+/// Maximum total octets held for concurrent requests from other nodes. This counts requests longer than
+/// 4 KiB, and the responses to range reads.
 pub const CONCURRENT_CALLS_OCTETS: usize = 256 << 20;
 const _: () = assert!(CONCURRENT_CALLS_OCTETS >= CALL_OCTETS);
 /// Maximum concurrent watches held for other nodes.
@@ -569,8 +570,8 @@ pub const CHALLENGE_OCTETS: usize = 255;
 /// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
 /// the memory for each of the two databases. Fewer in unit tests, which have small installations.
 pub const MIGRATION_PAGE_PAIRS: usize = if cfg!(test) { 8 } else { 4096 };
-/// Size at which a page of a migration ends, in octets. Writing two pages takes less than a third of
-/// [`TRANSACTION_OCTETS`].
+/// Size at which a page of a migration ends, in octets. The writes for two pages add up to less than a third
+/// of [`TRANSACTION_OCTETS`].
 pub const MIGRATION_PAGE_OCTETS: usize = 1_000_000;
 const _: () = assert!(
     3 * (2 * (MIGRATION_PAGE_OCTETS + VALUE_OCTETS) + 64 * MIGRATION_PAGE_PAIRS) < TRANSACTION_OCTETS

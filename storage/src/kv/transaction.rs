@@ -45,9 +45,10 @@ impl Transaction {
     }
 
     /// Returns whether data may be written in `format`. This requires that every node of the cluster can read
-    /// the format. Stopped nodes count, but removed nodes do not. During an upgrade the result may be false.
-    /// The caller then writes the earlier form, which all releases read. Once this function has returned
-    /// true, no node can be downgraded to a release that cannot read the format.
+    /// the format. This includes stopped nodes, but not nodes that were removed from the cluster. During an
+    /// upgrade the result may be false. The caller then writes the earlier form, which all releases read.
+    /// Once this function has returned true, no node can be downgraded to a release that cannot read the
+    /// format.
     ///
     /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
     /// which has no node list, only running nodes count.

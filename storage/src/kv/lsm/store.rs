@@ -107,8 +107,9 @@ pub(super) fn snapshot_seqno(version: u64) -> u64 {
 
 impl LsmStore {
     /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
-    /// list, so the folder is synced first. If this process had the tree open before, its old readers may be
-    /// deleting such tables concurrently. Opening is therefore retried if a file is missing.
+    /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists them.
+    /// If this process had the tree open before, readers left from that time may be deleting unlisted tables
+    /// concurrently. Opening is therefore retried if a file is missing.
     pub(crate) fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
@@ -259,7 +260,7 @@ impl LsmStore {
         self.counter.set(item_seqno(applied.version) + 1);
     }
 
-    /// Returns the sequence number below which nothing is read any more.
+    /// Returns the sequence number of the oldest snapshot that can still be read.
     pub(crate) fn watermark(&self) -> u64 {
         snapshot_seqno(self.oldest_version())
     }

@@ -32,8 +32,8 @@ impl WorkerSignal {
         self.rung.notify_all();
     }
 
-    /// Waits for the signal that `take` selects, or for the next interval. Returns false once the threads
-    /// have been asked to stop.
+    /// Waits for a signal, but at most for [`TICK`]. Does not wait if the flag that `take` selects is already
+    /// set. Clears that flag. Returns false once the threads have been asked to stop.
     pub(super) fn wait(&self, take: impl Fn(&mut SignalState) -> &mut bool) -> bool {
         let mut rung = self.state.lock();
         if !*take(&mut rung) && !rung.is_closing {

@@ -1,5 +1,5 @@
-//! Encoding of a log entry: a write batch of the transactions that were resolved together, with consecutive
-//! versions.
+//! Encoding of a log entry: a write batch. It holds transactions that were checked for conflicts together and
+//! have consecutive versions.
 //!
 //! ```text
 //! format u8 (1)   first version u64   transactions u32

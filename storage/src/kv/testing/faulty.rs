@@ -25,7 +25,7 @@ struct FaultPlan {
     turns: u32,
     // Percentage of commits that end with `CommitUnknown`.
     unknown_percent: u32,
-    // Percentage of the `CommitUnknown` commits that are not carried out.
+    // Of the commits that end with `CommitUnknown`, the percentage that is not carried out.
     lost_percent: u32,
     // Scripted outcomes of the next commits. Once the script is used up, outcomes are random.
     next: VecDeque<CommitFault>,

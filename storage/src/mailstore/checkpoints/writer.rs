@@ -67,8 +67,8 @@ impl MailStore {
             // Yield, because processing a mailbox with millions of messages would otherwise block the thread.
             tokio::task::coop::consume_budget().await;
         }
-        // Blocks are written in ascending order, so that at any time only the newest messages can be missing.
-        // Replaying the change log adds the missing messages.
+        // Blocks are written in ascending order, so that a partly written checkpoint can lack only the newest
+        // messages. A reader adds those messages by replaying the change log.
         writes.extend(stored.into_keys().map(|part| (keys::outline_part(mailbox, part), None)));
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
         let (writer, mark) =

@@ -151,7 +151,8 @@ impl MailStore {
                 let Some(mut acl) = own_acl(tx, mailbox).await? else { return Ok(0) };
                 let before = acl.entries().len();
                 deleted.iter().for_each(|grantee| acl.forget(*grantee));
-                // Removing the list first makes the second call write all of the list's index entries again.
+                // The list is removed first, so that the second `write_acl` rewrites all index entries of the
+                // list.
                 write_acl(tx, domain, mailbox, None).await?;
                 write_acl(tx, domain, mailbox, Some(&acl)).await?;
                 Ok(before - acl.entries().len())

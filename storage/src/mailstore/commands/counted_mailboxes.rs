@@ -9,8 +9,8 @@ use crate::mailstore::{Counters, MailStore};
 use crate::types::{AccountId, MailboxKey};
 
 impl MailStore {
-    /// Returns all mailboxes with their counters, read at one version and sorted by name. `NotFound` if there
-    /// is no such account.
+    /// Returns all mailboxes with their counters, sorted by name. All counters are read at the same version.
+    /// `NotFound` if there is no such account.
     pub async fn counted_mailboxes(&self, account: AccountId) -> Result<Vec<(Mailbox, Counters)>> {
         let mailboxes = self.mailboxes(account).await?;
         let mut tx = self.inner.db.begin();

@@ -40,8 +40,8 @@ impl MailStore {
         begin.await
     }
 
-    /// Ends the hold of an account, if it has one. The messages that the hold has kept are purged within one
-    /// restore window.
+    /// Ends the hold of an account, if it has one. The messages that the hold has kept are then purged within
+    /// the time for which expunged messages can be restored (`restore_window`).
     pub async fn end_hold(&self, account: AccountId) -> Result<()> {
         let end = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
             tx.clear(keys::hold(account));

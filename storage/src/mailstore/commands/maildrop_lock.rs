@@ -1,6 +1,7 @@
-//! Locks the maildrop of an account for one node of a cluster (RFC 1939 §4). A lock names a process, and is
-//! valid as long as that process has a heartbeat, like a claim in the queue. The lock itself needs no
-//! renewal. A restore or a migration invalidates all locks, because heartbeats are not copied.
+//! Locks the maildrop of an account for one node of a cluster (RFC 1939 §4). The lock records which process
+//! holds it. Like a claim on a queue entry, the lock is valid as long as that process has a heartbeat. The
+//! lock itself needs no renewal. A restore or a migration invalidates all locks, because heartbeats are not
+//! copied.
 
 use crate::Result;
 use crate::kv::Transaction;

@@ -155,7 +155,7 @@ impl MessageReader {
 
     /// Like [`Self::read`], but waits until the first octets of the body are available. This is for protocols
     /// that announce a length before the octets and cannot report an error afterwards. Reads at most
-    /// `ahead_octets`, or 64 KiB, of the body in advance.
+    /// `ahead_octets` of the body in advance; a value below 64 KiB counts as 64 KiB.
     pub async fn read_prefetched(
         &self,
         range: Range<u64>,

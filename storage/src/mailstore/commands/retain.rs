@@ -22,7 +22,7 @@ impl MailStore {
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };
         message.check()?;
-        // Backdate the expunge, so that the restore window ends after `UPLOAD_RETENTION`.
+        // Backdate the expunge, so that the restore window ends `UPLOAD_RETENTION` from now.
         let early = self.inner.config.restore_window.checked_sub(UPLOAD_RETENTION).unwrap_or(Duration::ZERO);
         let now = Timestamp::now();
         let _turn = self.inner.locks.lock(mailbox).await;
