@@ -114,7 +114,8 @@ impl DoctorStore {
         self.database.now().await
     }
 
-    /// Returns the lease of the node that runs the checks. For the arguments, see [`Lease::new`].
+    /// Returns a handle to the lease that decides which node runs the checks. For the arguments, see
+    /// [`Lease::new`].
     pub fn lease(&self, node_id: Option<u64>, single_node: bool) -> Lease {
         Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
     }

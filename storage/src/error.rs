@@ -65,7 +65,7 @@ impl Error {
         matches!(self, Self::Conflict | Self::TooOld | Self::CommitUnknown)
     }
 
-    /// Whether the cause is this server or its devices, not the request.
+    /// Whether the cause is a temporary condition of this server or its devices, not the request.
     pub fn is_temporary(&self) -> bool {
         self.is_retryable()
             || matches!(self, Self::Overloaded(_) | Self::DiskFull(_) | Self::Unavailable(_) | Self::Closed)

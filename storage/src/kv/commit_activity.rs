@@ -23,8 +23,8 @@ impl CommitActivity {
         Self { opened: Instant::now(), answered: AtomicU64::new(0), succeeded: AtomicU64::new(0) }
     }
 
-    /// Records the outcome of a commit. `DiskFull` counts as an answer. A conflict does not count, because it
-    /// is detected before anything is written.
+    /// Records the outcome of a commit. `DiskFull` counts as an answer. A conflict does not count: it is
+    /// detected before anything is written, so it does not show that writes work.
     pub(super) fn record(&self, outcome: &Result<Committed>) {
         let now = u64::try_from(self.opened.elapsed().as_millis()).unwrap_or(u64::MAX);
         if matches!(outcome, Ok(_) | Err(Error::DiskFull(_))) {

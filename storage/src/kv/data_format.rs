@@ -20,7 +20,8 @@ impl DataFormat {
     pub const UNREFERENCED_BY_TIME: Self = Self(2);
     /// DKIM keys are encrypted with the cluster key.
     pub const DKIM_ENCRYPTED: Self = Self(3);
-    /// Parts of the search index refer to bodies.
+    /// Mailboxes can have a search index. The index is stored in bodies, so it adds a new kind of reference
+    /// to a body.
     pub const SEARCH_INDEX: Self = Self(4);
     /// Domains can relay their mail to another server.
     pub const RELAY_DOMAINS: Self = Self(4);
@@ -92,7 +93,7 @@ impl CommonFormat {
         Self(Arc::new(Lowest { listed: AtomicU8::new(listed.0), running: AtomicU8::new(running.0) }))
     }
 
-    /// Records the formats of all nodes that were not removed.
+    /// Records the formats of all nodes in the node list, except nodes that were removed from the cluster.
     pub fn set_listed(&self, formats: impl IntoIterator<Item = DataFormat>) {
         self.set(&self.0.listed, formats);
     }

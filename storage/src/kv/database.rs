@@ -81,7 +81,8 @@ impl Database {
         self.engine.local_replica()
     }
 
-    /// Returns when commits through this handle and its clones were last answered.
+    /// Returns the tracker that records when the engine last answered a commit. This handle and its clones
+    /// share the tracker.
     pub fn commit_activity(&self) -> Arc<CommitActivity> {
         self.commits.clone()
     }

@@ -81,7 +81,7 @@ pub enum Mutation {
 
 impl Mutation {
     /// Returns the key range that the mutation writes, for conflict checks. Returns `None` for a
-    /// versionstamped key: that key is unknown until the commit, so no transaction can have read it.
+    /// versionstamped key: that key is not known until the commit.
     pub fn write_range(&self) -> Option<KeyRange> {
         match self {
             Self::Set(key, _) | Self::Clear(key) => Some(KeyRange::key(key)),
@@ -176,9 +176,9 @@ pub trait Engine: Send + Sync + 'static {
     /// Returns the next pairs of the range at a version.
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
 
-    /// Commits durably. Returns once reads at the returned version see the commit. After `Conflict`,
-    /// `TooOld`, `Overloaded`, `DiskFull` and `Unavailable` nothing was changed; after `CommitUnknown` the
-    /// commit may have been applied.
+    /// Commits durably. When the call returns, the commit is visible to reads at the returned version. After
+    /// `Conflict`, `TooOld`, `Overloaded`, `DiskFull` and `Unavailable` nothing was changed; after
+    /// `CommitUnknown` the commit may have been applied.
     async fn commit(&self, commit: CommitRequest) -> Result<Committed>;
 
     /// Watches a key for changes after version `at`.

@@ -90,15 +90,15 @@ pub mod subspace {
     /// Index of the accounts that have push subscriptions, and the lease of the node that sends push
     /// notifications.
     pub const PUSH: u8 = b'P';
-    /// Results of the daily checks, and accepted findings.
+    /// Results of the daily `sterna doctor` checks, and the findings that administrators have accepted.
     pub const DOCTOR: u8 = b'u';
     /// First octet of the keys reserved for an engine.
     pub const ENGINE: u8 = 0xff;
 }
 
 /// Builds a key. Numbers are big-endian. In octet strings, a zero octet is escaped as `00 FF`, and `00` ends
-/// the string. A string therefore sorts before all longer strings that start with it, whatever key part
-/// follows.
+/// the string. A string therefore sorts before all longer strings that start with it. The key part that
+/// follows a string must not start with `FF`, because that would look like an escaped zero octet.
 #[derive(Debug, Default)]
 pub struct KeyWriter(BytesMut);
 

@@ -2,8 +2,9 @@
 //! at the same time, so each step of the work must check its conditions again in the transaction that makes
 //! its change.
 //!
-//! During an upgrade, a node of the newer release takes the lease at once, because an older release's garbage
-//! collection may delete objects that backups still need.
+//! During an upgrade, a node with a newer data format takes the lease from an older node at once. The reason
+//! is that garbage collection runs under such a lease, and an older release may delete objects that backups
+//! still need.
 
 use std::time::Duration;
 
@@ -69,9 +70,9 @@ impl Lease {
     }
 
     /// Tries to acquire or renew the lease. Returns `None` on success. If another node holds the lease and
-    /// runs this release or a newer one, the call changes nothing and returns the lease's value. The
-    /// exception is a lease whose value equals `taken`: the caller knows that it has expired, so it is taken
-    /// over.
+    /// has this data format or a newer one, the call changes nothing and returns the lease's value. The
+    /// exception is an expired lease: the caller passes its value as `taken`, and if the stored value is
+    /// still the same, this node takes the lease over.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)

@@ -172,8 +172,8 @@ async fn replica_results_are_not_cached() {
     assert_eq!(scene.anns_name().await, "Annabel");
 }
 
-/// A stale result from the replica must not be cached. The cache has already processed the change's log
-/// entry, so nothing would invalidate the stale result later.
+/// A stale result from the replica must not be cached. Here the cache processes the change log entry of the
+/// rename before the node is cut off, so nothing would invalidate the old name later.
 #[tokio::test]
 async fn stale_replica_results_vanish_after_reconnect() {
     let scene = ReplicaFixture::new().await;

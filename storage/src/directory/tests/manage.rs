@@ -224,7 +224,8 @@ async fn directory_lists_are_paged() {
     assert_eq!(domains.next, None);
 }
 
-/// On FoundationDB a transaction lasts five seconds at most.
+/// Listing accounts may have to skip many aliases. It must not read them all in one transaction, because on
+/// FoundationDB a transaction lasts five seconds at most.
 #[tokio::test]
 async fn page_among_many_others_needs_no_long_transaction() {
     let (reads, is_counted) = (Arc::<AtomicUsize>::default(), Arc::<AtomicBool>::default());

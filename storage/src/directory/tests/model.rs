@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::fixture::*;
 
-/// What a local part of the only domain refers to.
+/// The account or alias at an address of `a.example`, the model's only domain.
 #[derive(Debug, Clone)]
 enum Entry {
     Account { forward: Vec<u8>, keep_copy: bool },

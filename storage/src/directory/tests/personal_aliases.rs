@@ -94,7 +94,8 @@ async fn alias_with_other_targets_does_not_expire() {
         create(&directory, &ann, at, Some(1)).await.expect("created");
     }
     directory.update_alias(&here).await.expect("changed");
-    // Change the alias as an earlier release does, without updating the record of its owner.
+    // Change the second alias as an earlier release would: without updating the separate record that names
+    // the alias's owner.
     let mut tx = database.begin();
     tx.set(keys::address_of(ann.domain, &elsewhere.address), AddressRecord::from(&elsewhere).encode());
     tx.commit().await.expect("committed");

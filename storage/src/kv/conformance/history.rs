@@ -100,7 +100,8 @@ async fn retry_temporary<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T, S
 #[derive(Default)]
 struct Ran {
     done: Vec<CommittedTransaction>,
-    /// Transactions that ended with `CommitUnknown`, each paired with the key that holds its versionstamp.
+    /// Transactions that ended with `CommitUnknown`, each paired with a marker key. If the transaction was
+    /// committed, that key holds its versionstamp.
     unknown: Vec<(Bytes, CommittedTransaction)>,
 }
 

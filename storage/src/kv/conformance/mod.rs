@@ -13,8 +13,8 @@ use futures::future::BoxFuture;
 use super::Database;
 use super::engine::Engine;
 
-/// Creates an empty engine. Its read versions live for the given duration, unless the engine has a fixed
-/// lifetime.
+/// Creates an empty engine. The argument is the lifetime of the engine's read versions. An engine that cannot
+/// configure this lifetime ignores the argument.
 pub type MakeEngine<'m> = dyn Fn(Duration) -> BoxFuture<'static, Arc<dyn Engine>> + Sync + 'm;
 
 /// Runs every check, each on a new empty engine.

@@ -13,7 +13,7 @@ pub struct FoundationDbConfig {
     pub cluster_file: Option<PathBuf>,
     /// Client library. `None`: the system's `libfdb_c.so`. A process can load only one client library.
     pub client_library: Option<PathBuf>,
-    /// Key prefix that separates this cluster's keys from other keys in the same database.
+    /// Key prefix that separates the keys of this Sterna cluster from other keys in the same database.
     pub prefix: String,
 }
 

@@ -1,6 +1,6 @@
-//! Prefix of all keys of a cluster: the cluster's name, encoded as a string of FoundationDB's tuple layer.
-//! With this encoding the key ranges of two clusters never overlap, and FoundationDB's tools can display the
-//! prefix.
+//! Prefix of all keys of a Sterna cluster: the configured name, encoded as a string of FoundationDB's tuple
+//! layer. With this encoding the key ranges of two clusters never overlap, and FoundationDB's tools can
+//! display the prefix.
 
 use bytes::Bytes;
 
@@ -11,8 +11,8 @@ use crate::{Error, Result, limits};
 const STRING: u8 = 0x02;
 const STRING_END: u8 = 0x00;
 
-/// FoundationDB's key limit of 10,000 octets includes the prefix, the offset of a versionstamp, and the octet
-/// that ends a range.
+/// FoundationDB's key limit of 10,000 octets includes the prefix and anything that is appended to a key: the
+/// four-octet offset of a versionstamp, or the zero octet that turns a key into the end of a range.
 const _: () = assert!(limits::KEY_OCTETS + limits::FOUNDATIONDB_PREFIX_OCTETS + 2 + 4 < 10_000);
 
 /// Prefix of all keys.

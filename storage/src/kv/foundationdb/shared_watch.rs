@@ -45,7 +45,8 @@ impl SharedWatches {
             return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
         }
         let native = native().shared();
-        // The native watch has not been polled yet, so it cannot have completed.
+        // `downgrade` fails only for a future that has completed. The native watch has not been polled yet,
+        // so the call always succeeds here.
         if let Some(weak) = native.downgrade() {
             keys.insert(key.clone(), Entry { since: at, native: weak });
         }

@@ -33,8 +33,9 @@ pub struct LocalConfig {
     pub log_segment_octets: u64,
     /// How long a read version can be used.
     pub transaction_life: Duration,
-    /// Interval before a log segment is first scanned for live values. The interval doubles with each scan.
-    /// Only segments that are kept just for their large values are scanned.
+    /// Large values stay in the log, so a log segment is kept until none of its values is live. This is the
+    /// interval before such a segment is first scanned for live values, once the tree's files contain all its
+    /// entries. The interval doubles with each scan.
     pub value_look: Duration,
 }
 

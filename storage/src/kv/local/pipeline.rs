@@ -20,7 +20,8 @@ const IN_FLIGHT: usize = 2;
 /// The term of every entry. A log without replication has only one term.
 const TERM: u64 = 1;
 
-/// Outcome of a log append. It belongs to the oldest entry in flight.
+/// Outcome of a log append. Outcomes arrive in the order of the appends, so each one belongs to the oldest
+/// entry in flight.
 pub(super) type AppendResult = Result<Vec<Position>>;
 
 /// An entry appended but not applied yet.

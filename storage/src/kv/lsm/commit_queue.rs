@@ -37,7 +37,8 @@ pub(crate) enum Maintenance {
 /// A transaction that waits for its commit.
 pub(crate) struct PendingCommit {
     pub(crate) commit: CommitRequest,
-    /// Whether its values are stored inline in the tree, even long ones.
+    /// Whether all its values are stored inline in the tree. Otherwise long values stay in the log, and the
+    /// tree holds only pointers to them.
     pub(crate) inline: bool,
     pub(crate) octets: usize,
     pub(crate) done: oneshot::Sender<Result<Committed, CommitError>>,

@@ -93,8 +93,8 @@ impl<E> FlushWorker<E> {
         let purgeable = self.persisted.min(self.store.purge_limit());
         let segments = self.store.log.segments();
         self.values.begin_pass();
-        // Segments are checked for live values even during a full scan, so that they can be deleted as soon
-        // as the full scan ends.
+        // No segment is deleted during a full scan. Segments are still checked for live values, so that they
+        // can be deleted as soon as the full scan ends.
         let (has_full_scan, mut may_go) = (self.store.has_full_scan(), BTreeSet::new());
         for (segment, next) in segments.iter().zip(segments.iter().skip(1)) {
             if next.first_index > purgeable + 1 {

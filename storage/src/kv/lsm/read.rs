@@ -74,8 +74,8 @@ impl LsmStore {
         Ok(())
     }
 
-    /// Scans all user pairs at the newest version, in key order. No log segment is deleted during the scan,
-    /// however long it takes.
+    /// Scans all pairs except the engine's internal ones, at the newest version and in key order. No log
+    /// segment is deleted during the scan, however long the scan takes.
     pub(crate) fn full_scan(self: &Arc<Self>) -> Result<FullScan> {
         self.full_scans.fetch_add(1, Ordering::AcqRel);
         let held = ScanGuard(self.clone());
@@ -146,7 +146,7 @@ impl LsmStore {
     }
 }
 
-/// Scan of all user pairs at one version.
+/// Scan of all pairs at one version, except the engine's internal ones.
 pub(crate) struct FullScan {
     pairs: Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send>,
     /// Version at which all pairs are read.

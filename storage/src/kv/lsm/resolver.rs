@@ -38,8 +38,8 @@ impl Resolver {
         let mut waiting = Vec::with_capacity(pending.len());
         for pending in pending {
             // A caller that has stopped waiting may already have reported a failure. Its transaction must
-            // therefore not be committed. Transactions that relocate values (`inline`) are exempt, because
-            // they never have a caller.
+            // therefore not be committed. The exception is a transaction with `inline` set: `value_gc`
+            // submits it to move a value into the tree, and never waits for the outcome.
             if !pending.inline && pending.done.is_closed() {
                 continue;
             }

@@ -20,8 +20,8 @@ fn library() -> PathBuf {
 }
 
 impl Cluster {
-    /// Starts the test double with these settings (listed in its `control.rs`). `None` if a real cluster is
-    /// tested.
+    /// Starts the test double with these settings (listed in its `control.rs`). `None` if the tests run
+    /// against a real cluster.
     pub(super) fn double(settings: &str) -> Option<Self> {
         if std::env::var_os("FDB_CLUSTER_FILE").is_some() {
             return None;
@@ -37,7 +37,8 @@ impl Cluster {
         Some(cluster)
     }
 
-    /// Returns the real cluster if one is tested, and otherwise a test double that injects no faults.
+    /// Returns the real cluster if `FDB_CLUSTER_FILE` is set, and otherwise a test double that injects no
+    /// faults.
     pub(super) fn any() -> Self {
         Self::double("").unwrap_or_else(|| {
             let prefix = format!("test-{:016x}", rand::random::<u64>());
