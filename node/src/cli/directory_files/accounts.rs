@@ -266,6 +266,20 @@ mod tests {
     }
 
     #[test]
+    fn passwd_quota_comes_from_default_rule() {
+        for (extra, octets) in [
+            ("userdb_quota_rule=*:bytes=1G", 1 << 30),
+            ("userdb_quota_rule=*:messages=5:bytes=100", 100),
+            ("userdb_quota_rule=?:storage=100", 102_400),
+            ("userdb_quota_rule=Trash:storage=100M", 0),
+            ("userdb_quota_rule=Trash:storage=+100M userdb_quota_rule2=*:storage=1M", 1 << 20),
+        ] {
+            let found = facts(&format!("ann:$2y$x::::::{extra}\n"));
+            assert_eq!(found, [format!("ann@example.org  $2y$x {octets} 0")], "{extra}");
+        }
+    }
+
+    #[test]
     fn passwords_in_the_clear_are_no_hashes() {
         let [line] = &lines("address,password,forward\nann,correct horse,a@b.c d@e.f\n")[..] else {
             panic!("expected 1 line")

@@ -72,4 +72,10 @@ mod tests {
         assert_eq!(parse_dovecot("100", 1024), Ok(Some(102_400)));
         assert!(parse_dovecot("5X", 1).is_err());
     }
+
+    #[test]
+    fn overflowing_dovecot_size_is_an_error() {
+        assert!(parse_dovecot("16777216T", 1).is_err());
+        assert_eq!(parse_dovecot("0", 1024), Ok(None));
+    }
 }
