@@ -194,13 +194,19 @@ fn of_passwd(number: u64, line: &str, domain: Option<&DomainName>) -> AccountLin
 }
 
 /// Returns the limit that an extra field sets: `userdb_quota_rule=*:storage=5G`, or
-/// `userdb_quota_storage_size=5G`.
+/// `userdb_quota_storage_size=5G`. Only the default rule, `*` or `?`, limits the account. Other rules apply
+/// to the mailboxes that they name.
 fn dovecot_quota(field: &str) -> Option<Result<Option<u64>, String>> {
     let (name, value) = field.split_once('=')?;
-    match name.trim_start_matches("userdb_") {
+    // Further rules are numbered: `quota_rule2`.
+    match name.trim_start_matches("userdb_").trim_end_matches(|character: char| character.is_ascii_digit()) {
         "quota_rule" => {
-            let storage = value.split(':').find_map(|part| part.strip_prefix("storage="))?;
-            Some(quota::parse_dovecot(storage, 1024))
+            let ("*" | "?", rule) = value.split_once(':')? else { return None };
+            rule.split(':').find_map(|limit| match limit.split_once('=')? {
+                ("storage", size) => Some(quota::parse_dovecot(size, 1024)),
+                ("bytes", size) => Some(quota::parse_dovecot(size, 1)),
+                _ => None,
+            })
         }
         "quota_storage_size" => Some(quota::parse_dovecot(value, 1)),
         _ => None,

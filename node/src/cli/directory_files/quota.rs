@@ -45,7 +45,8 @@ pub(super) fn parse_dovecot(text: &str, plain_unit: u64) -> Result<Option<u64>, 
         "T" | "TB" => 1 << 40,
         other => return Err(format!("unknown unit {other} in {text:?}")),
     };
-    Ok(number.checked_mul(unit).filter(|octets| *octets > 0))
+    let octets = number.checked_mul(unit).ok_or_else(|| format!("the size {text:?} is too large"))?;
+    Ok((octets > 0).then_some(octets))
 }
 
 #[cfg(test)]
