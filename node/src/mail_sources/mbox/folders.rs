@@ -100,6 +100,19 @@ mod tests {
     }
 
     #[test]
+    fn only_top_level_names_become_inbox() {
+        let root = tempfile::tempdir().expect("a folder");
+        for name in ["Inbox.sbd/Mailbox.sbd/2023", "Work.sbd/New"] {
+            let path = root.path().join(name);
+            fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+            fs::write(path, "From x").expect("written");
+        }
+        let found: Vec<_> = find(root.path()).expect("finds").into_iter().map(|file| file.levels).collect();
+        assert_eq!(found, [vec!["INBOX", "Mailbox", "2023"], vec!["Work", "New"]]);
+        assert_eq!(find(&root.path().join("Work.sbd/New")).expect("a file")[0].levels, ["INBOX"]);
+    }
+
+    #[test]
     fn link_to_foreign_mbox_is_refused() {
         let home = tempfile::tempdir().expect("a folder");
         let (root, private) = (home.path().join("mail"), home.path().join("private"));
