@@ -10,7 +10,7 @@ use sterna_storage::limits::MAILBOX_NAME_LEVELS;
 
 use crate::mail_sources::links;
 
-/// Names of files that contain the INBOX.
+/// Names of files that contain the INBOX, if they are at the top level.
 const INBOX: [&str; 4] = ["inbox", "mbox", "mailbox", "new"];
 
 /// An mbox file, and the name of the mail folder that it contains.
@@ -26,7 +26,7 @@ pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MboxFile>> {
         if !is_mbox(path)? {
             bail!("{} is not an mbox file: its first line does not begin with \"From \"", path.display());
         }
-        return Ok(vec![MboxFile { levels: vec![level(path)], path: path.into() }]);
+        return Ok(vec![MboxFile { levels: vec![level(path, true)], path: path.into() }]);
     }
     let mut found = Vec::new();
     add(path, &[], &mut found)?;
@@ -48,7 +48,7 @@ fn add(folder: &Path, levels: &[String], found: &mut Vec<MboxFile>) -> anyhow::R
         if is_hidden || levels.len() == MAILBOX_NAME_LEVELS {
             continue;
         }
-        let levels: Vec<String> = levels.iter().cloned().chain([level(&path)]).collect();
+        let levels: Vec<String> = levels.iter().cloned().chain([level(&path, levels.is_empty())]).collect();
         if path.is_dir() {
             add(&path, &levels, found)?;
         } else if is_mbox(&path)? {
@@ -58,10 +58,10 @@ fn add(folder: &Path, levels: &[String], found: &mut Vec<MboxFile>) -> anyhow::R
     Ok(())
 }
 
-fn level(path: &Path) -> String {
+fn level(path: &Path, is_top: bool) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let name = [".mbox", ".sbd", ".mbx"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name);
-    match INBOX.iter().any(|inbox| name.eq_ignore_ascii_case(inbox)) {
+    match is_top && INBOX.iter().any(|inbox| name.eq_ignore_ascii_case(inbox)) {
         true => "INBOX".to_owned(),
         false => name.to_owned(),
     }
