@@ -70,4 +70,11 @@ mod tests {
         }
         assert!(is_field(b"Received: x") && !is_field(b"we meet: x y") && !is_field(b"text"));
     }
+
+    #[test]
+    fn sender_named_like_month_keeps_date() {
+        for line in ["From jan Thu Jan  1 00:00:10 1970\n", "From may Jan  1 00:00:10 1970\n"] {
+            assert_eq!(date(line.as_bytes()), Some(Timestamp::from_secs(10)), "{line}");
+        }
+    }
 }
