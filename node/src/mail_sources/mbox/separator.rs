@@ -9,11 +9,12 @@ use sterna_storage::types::calendar::{Day, MONTHS};
 pub(super) fn date(line: &[u8]) -> Option<Timestamp> {
     let line = String::from_utf8_lossy(line.strip_prefix(b"From ")?).into_owned();
     let words: Vec<&str> = line.split_ascii_whitespace().collect();
-    let at = words.iter().position(|word| MONTHS.iter().any(|month| month.eq_ignore_ascii_case(word)))?;
-    let month = MONTHS.iter().position(|month| month.eq_ignore_ascii_case(words[at]))? as u8 + 1;
-    let day: u8 = words.get(at + 1)?.parse().ok()?;
-    let time = seconds(words.get(at + 2)?)?;
-    let rest = &words[at + 3..];
+    // The first name of a month may be the sender, such as `jan`.
+    let (month, day, time, rest) = (0..words.len()).find_map(|at| {
+        let [name, day, time, rest @ ..] = &words[at..] else { return None };
+        let month = MONTHS.iter().position(|month| month.eq_ignore_ascii_case(name))? as u8 + 1;
+        Some((month, day.parse::<u8>().ok()?, seconds(time)?, rest))
+    })?;
     let year: i32 = rest.iter().filter(|word| word.len() == 4).find_map(|word| word.parse().ok())?;
     let zone = rest.iter().find_map(|word| offset(word)).unwrap_or(0);
     let start = Day::new(year, month, day)?.start().as_secs();
