@@ -251,6 +251,15 @@ mod tests {
     }
 
     #[test]
+    fn truncated_pbkdf2_hashes_are_rejected() {
+        let hash = "2fdc5206e1a5037820c04a7f319b058e94fb4181";
+        for digits in [0, 2, 30] {
+            let truncated = format!("{{PBKDF2}}$1$7XE6FMJDWiFKwKG0$1000${}", &hash[..digits]);
+            assert!(ForeignHash::parse(&truncated).is_none(), "{truncated}");
+        }
+    }
+
+    #[test]
     fn unknown_and_expensive_foreign_hashes_are_rejected() {
         let text = "x".repeat(53);
         let bcrypt = |cost: u32| format!("$2b${cost}${text}");
