@@ -3,6 +3,7 @@
 //! them. After a successful login it replaces the hash with an argon2 hash.
 
 use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
 
 use aws_lc_rs::{constant_time, digest, pbkdf2};
 use base64::Engine as _;
@@ -23,6 +24,10 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const SHA_CRYPT_ROUNDS: u32 = 5000;
 
 const MD5_OCTETS: usize = 16;
+
+/// Accepted lengths of a PBKDF2 hash. Every prefix of such a hash is valid too, so a very short one would
+/// match wrong passwords. A longer one takes more time to verify.
+const PBKDF2_OCTETS: RangeInclusive<usize> = 16..=64;
 
 /// A hash that can be verified at an acceptable cost.
 pub(super) enum ForeignHash<'a> {
@@ -121,6 +126,7 @@ impl<'a> ForeignHash<'a> {
             // The format is `$1$salt$rounds$hash`, where `hash` is 20 octets in hexadecimal digits.
             let mut parts = value.strip_prefix("$1$")?.split('$');
             let (salt, rounds, hash) = (parts.next()?, rounds(parts.next()?)?, hexadecimal(parts.next()?)?);
+            PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
             let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
             return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
         }
@@ -157,7 +163,7 @@ impl<'a> ForeignHash<'a> {
         let count = parameters.split(',').find_map(|one| one.strip_prefix("i=")).unwrap_or(parameters);
         let mut decode = || BASE64.decode(parts.next()?.replace('.', "+")).ok();
         let (salt, hash) = (decode()?, decode()?);
-        (16..=64).contains(&hash.len()).then_some(())?;
+        PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
         Some(Self::Pbkdf2 { algorithm, rounds: rounds(count)?, salt, hash })
     }
 
