@@ -84,6 +84,13 @@ mod tests {
     }
 
     #[test]
+    fn short_escaped_lines_grow_at_most_half() {
+        for line in ["-\r\n", " \r\n", "\t\r\n", "a\n", "a\r"] {
+            shortened(format!("Subject: x\r\n\r\n{}\r\n{}", "a".repeat(1000), line.repeat(5000)).as_bytes());
+        }
+    }
+
+    #[test]
     fn only_parts_with_long_lines_change() {
         let long = "0123456789".repeat(200);
         let base64 = STANDARD.encode(&long);
