@@ -19,8 +19,7 @@ pub fn has_long_line(octets: &[u8]) -> bool {
 /// `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1). Parts with an
 /// unknown encoding are not changed either.
 ///
-/// The result is normally at most 50% longer than the message. It can be longer if an encoded part has many
-/// bare LFs, or many very short lines that need escapes.
+/// The result is at most 50% longer than the message.
 pub fn shorten_lines(message: &[u8]) -> Vec<u8> {
     part_encoding::rewrite(message, has_long_line, |_, section, out| fold(section, out))
 }

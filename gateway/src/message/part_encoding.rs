@@ -82,16 +82,34 @@ fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool
     let content = decoded.as_deref().unwrap_or(body);
     // Quoted-printable adds two octets for each octet that it escapes; base64 adds a third of the total
     // length. So base64 is shorter if more than a sixth of the octets need an escape.
-    let escaped = content.iter().filter(|octet| !is_plain(**octet)).count();
+    let escaped = count_escapes(content);
     Some(match part.encoding == Encoding::Base64 || escaped > content.len() / 6 {
         true => EncodedBody { octets: base64(content), encoding: "base64" },
         false => EncodedBody { octets: quoted_printable(content), encoding: "quoted-printable" },
     })
 }
 
-/// Returns whether quoted-printable usually leaves the octet as it is.
-fn is_plain(octet: u8) -> bool {
-    matches!(octet, b' '..=b'~' | b'\t' | b'\r' | b'\n') && octet != b'='
+/// Counts the octets that [`quoted_printable`] escapes, except for hyphens after soft line breaks.
+fn count_escapes(content: &[u8]) -> usize {
+    let (mut rest, mut starts_line, mut count) = (content, true, 0);
+    while let Some((octet, after)) = rest.split_first() {
+        if let Some(next) = rest.strip_prefix(b"\r\n") {
+            (rest, starts_line) = (next, true);
+            continue;
+        }
+        let ends_line = after.is_empty() || after.starts_with(b"\r\n");
+        count += usize::from(!is_plain(*octet, ends_line) || starts_line && *octet == b'-');
+        (rest, starts_line) = (after, false);
+    }
+    count
+}
+
+/// Returns whether quoted-printable may leave the octet as it is (RFC 2045 §6.7, rules 2 and 3).
+fn is_plain(octet: u8, ends_line: bool) -> bool {
+    match octet {
+        b' ' | b'\t' => !ends_line,
+        _ => octet.is_ascii_graphic() && octet != b'=',
+    }
 }
 
 fn base64(content: &[u8]) -> Vec<u8> {
@@ -110,11 +128,7 @@ fn quoted_printable(content: &[u8]) -> Vec<u8> {
             continue;
         }
         let ends_line = after.is_empty() || after.starts_with(b"\r\n");
-        let is_literal = match octet {
-            b' ' | b'\t' => !ends_line,
-            b'\r' | b'\n' => false,
-            octet => is_plain(*octet),
-        };
+        let is_literal = is_plain(*octet, ends_line);
         // A line that continues needs space for the `=` of its soft line break.
         let room = ENCODED_LINE_OCTETS - usize::from(!ends_line) - column;
         if room < if is_literal { 1 } else { 3 } {
