@@ -47,6 +47,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) const PASSWORD: &str = "correct horse";
 
 pub(crate) struct TestServer {
+    pub(crate) database: Database,
     pub(crate) directory: Directory,
     pub(crate) mail: MailStore,
     pub(crate) queue: Queue,
@@ -100,7 +101,7 @@ impl TestServer {
 
         let drain = Drain::new();
         let deliverer = Deliverer::new(DelivererParts {
-            database,
+            database: database.clone(),
             bodies: bodies.clone(),
             mail: mail.clone(),
             queue: queue.clone(),
@@ -170,6 +171,7 @@ impl TestServer {
             })
         };
         Self {
+            database,
             mx: mx_port(Role::Mx),
             lmtp: mx_port(Role::Lmtp),
             submission: submission_port(TlsMode::Plain),

@@ -1,5 +1,7 @@
 //! Sieve scripts at delivery, over real sockets.
 
+use std::time::Duration;
+
 use sterna_gateway::deliver::Envelope;
 use sterna_gateway::deliver::envelope::DeliveryTarget;
 use sterna_storage::directory::{FilterScript, ScriptStage};
@@ -156,6 +158,31 @@ async fn duplicate_is_discarded() {
     client.ask("QUIT", "221").await;
     house.shut_down().await;
     assert_eq!(house.inbox("bob@a.example").await.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn duplicate_with_last_renews_expiry() {
+    for (tag, expected) in [(":last", 1), ("", 2)] {
+        // The store clock cannot be advanced, so later messages ask for a longer period instead.
+        let script = format!(
+            r#"require "duplicate";
+            if header :is "subject" "first" {{ if duplicate :seconds 60 {tag} {{ discard; }} }}
+            elsif duplicate :seconds 86400 {tag} {{ discard; }}"#
+        );
+        let (server, mut client) = with_script("bob@a.example", &script).await;
+        for subject in ["first", "second", "third"] {
+            if subject == "third" {
+                let later = server.database.now().await.expect("reads").plus(Duration::from_secs(3600));
+                server.database.delete_expired_results(later).await.expect("deletes");
+            }
+            let message = MESSAGE.replace("Subject: hi", &format!("Subject: {subject}"));
+            let reply = client.mail("s@far.example", &["bob@a.example"], &message).await;
+            assert!(reply.starts_with("250"), "{reply}");
+        }
+        client.ask("QUIT", "221").await;
+        server.shut_down().await;
+        assert_eq!(server.inbox("bob@a.example").await.len(), expected, "{tag}");
+    }
 }
 
 #[tokio::test]
