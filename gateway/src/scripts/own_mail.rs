@@ -46,15 +46,23 @@ impl MailFilter {
 
     async fn carry_out(&self, received: &Received, task: Task) -> Result<()> {
         match task {
-            Task::Remember(key, seconds) => {
-                self.remember(duplicate(received.account.id, &key), seconds).await.map(drop)
-            }
+            Task::Remember(key, seconds) => self.renew(duplicate(received.account.id, &key), seconds).await,
             Task::Reply(reply, original) => self.reply(received, &reply, &original).await,
             Task::Notify(notification, original) => self.notify(received, &notification, &original).await,
             Task::ReportFailure { script, text, error } => {
                 self.report_failure(received, &script, &text, &error).await
             }
         }
+    }
+
+    /// Remembers a message for `seconds` from now, even if it is known. A script asks this for a known
+    /// message only with `:last` (RFC 7352 §3.3).
+    async fn renew(&self, operation: OperationId, seconds: u64) -> Result<()> {
+        let stored = self.deliverer.database().run(async |tx| {
+            let until = tx.now().await?.plus(Duration::from_secs(seconds));
+            idempotency::renew_marker(tx, operation, until).await
+        });
+        stored.await
     }
 
     /// Remembers an operation for `seconds`, on all nodes. Returns whether the operation is new.

@@ -59,9 +59,22 @@ pub fn store_result<T: Serialize>(
     let result = postcard::to_stdvec(value)
         .map_err(|error| Error::Invalid(format!("result of an operation: {error}").into()))?;
     tx.set(key(operation), StoredResult { result }.encode());
-    let until = slot(until);
-    tx.set(shard(operation.0[0] % SHARDS).u32(until).fixed(&operation.0).finish(), Bytes::new());
+    tx.set(expiry_key(operation, until), Bytes::new());
     Ok(())
+}
+
+/// Stores a marker that expires at `until`, or moves the expiry of an existing marker to `until`.
+/// [`load_result`] reads a marker as `()`.
+///
+/// The marker's value is its expiry time, which locates its entry in the index. A result that was stored as
+/// `()` lacks that time, so it keeps its expiry.
+pub async fn renew_marker(tx: &mut Transaction, operation: OperationId, until: Timestamp) -> Result<()> {
+    if let Some(value) = tx.get(&key(operation)).await? {
+        let stored = StoredResult::decode(&value)?;
+        let Ok(earlier) = postcard::from_bytes::<Timestamp>(&stored.result) else { return Ok(()) };
+        tx.clear(expiry_key(operation, earlier));
+    }
+    store_result(tx, operation, until, &until)
 }
 
 /// Returns the ranges of the expiry index that have expired.
@@ -90,6 +103,10 @@ pub(super) async fn delete_expired_batch(
 
 fn key(operation: OperationId) -> Bytes {
     KeyWriter::new(subspace::OPERATION).fixed(&operation.0).finish()
+}
+
+fn expiry_key(operation: OperationId, until: Timestamp) -> Bytes {
+    shard(operation.0[0] % SHARDS).u32(slot(until)).fixed(&operation.0).finish()
 }
 
 fn shard(number: u8) -> KeyWriter {
