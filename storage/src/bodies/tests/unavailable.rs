@@ -66,6 +66,16 @@ async fn long_bodies_are_staged_when_upload_fails() {
     }
 }
 
+#[tokio::test]
+async fn long_body_of_erased_domain_is_packed() {
+    let (house, switch) = Fixture::with_faults(config()).await;
+    switch.away.store(true, Ordering::SeqCst);
+    house.put(&noise(1, 600_000), owner(1)).await;
+    switch.away.store(false, Ordering::SeqCst);
+    house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    assert_eq!(house.bodies.pack_once().await.expect("packs").bodies, 1);
+}
+
 /// Simulates a service that always refuses the uploads of certain bodies.
 #[tokio::test]
 async fn failed_upload_does_not_block_packing() {
