@@ -22,7 +22,7 @@ use crate::kv::Transaction;
 use crate::limits::{
     BODIES_BATCH, BODIES_BATCH_TIME, BODY_OWNERS_LISTED, BODY_PIECE_OCTETS, BODY_PIECES_BATCH,
 };
-use crate::types::BodyId;
+use crate::types::{BodyId, DomainId};
 use crate::{Error, Result};
 
 /// After this many long bodies have failed to upload, the remaining long bodies wait for the next run. Each
@@ -150,12 +150,7 @@ impl BodyStore {
     ) -> Result<(SegmentId, u64, Vec<SegmentEntry>)> {
         let domains: BTreeSet<_> = builder.entries().iter().map(|entry| entry.header.domain).collect();
         for domain in domains {
-            match self.inner.domains.back_up(&self.inner.objects, domain).await {
-                // `NotFound` means that the domain's key was erased. The bodies of such a domain need not be
-                // recoverable.
-                Ok(()) | Err(Error::NotFound(_)) => {}
-                Err(error) => return Err(error),
-            }
+            self.back_up_key(domain).await?;
         }
         let segment = self.intend_segment().await?;
         let name = ObjectName::Segment(segment);
@@ -166,6 +161,15 @@ impl BodyStore {
             return Err(error);
         }
         Ok((segment, octets, entries))
+    }
+
+    /// Copies the domain's key to the object store, unless the key was erased. The bodies of such a domain
+    /// need not be recoverable.
+    async fn back_up_key(&self, domain: DomainId) -> Result<()> {
+        match self.inner.domains.back_up(&self.inner.objects, domain).await {
+            Err(Error::NotFound(_)) => Ok(()),
+            result => result,
+        }
     }
 
     async fn intend_segment(&self) -> Result<SegmentId> {
@@ -180,7 +184,7 @@ impl BodyStore {
     /// Streams a long body from its pieces in the metadata into a segment of its own.
     async fn pack_long(&self, body: PackableBody) -> Result<PackTotals> {
         let PackableBody { id, record, owners, .. } = body;
-        self.inner.domains.back_up(&self.inner.objects, record.header.domain).await?;
+        self.back_up_key(record.header.domain).await?;
         let name = ObjectName::Segment(self.intend_segment().await?);
         let ObjectName::Segment(segment) = name else { unreachable!("created as a segment above") };
         let entry = SegmentEntry { id, offset: SINGLE_BODY_OFFSET, header: record.header, owners };
