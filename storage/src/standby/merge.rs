@@ -383,7 +383,8 @@ mod tests {
 
         // The regions are separated: north continues without the last commits of south.
         let north = Region::over(copy_of(&south.database).await, &folder.path().join("north")).await;
-        south.add(&ann, inbox, "alone").await;
+        // These two messages have the same date and size.
+        south.add(&ann, inbox, "south alone").await;
         south.add(&ann, inbox, "handed over").await;
         let archive = south.mailbox(&ann, "Archive").await;
         let moved = UidSet::from_iter([moved]);
@@ -420,8 +421,16 @@ mod tests {
         let expected = [("Archive".to_owned(), 0, 1), ("INBOX".to_owned(), 1, 1), ("New".to_owned(), 1, 0)];
         assert_eq!(run(true).await, expected);
         assert_eq!(run(false).await, expected);
-        assert_eq!(north.texts(&ann, "INBOX").await, ["moved", "handed over", "alone"]);
+        assert_eq!(north.texts(&ann, "INBOX").await, ["moved", "handed over", "south alone"]);
         assert_eq!(north.texts(&ann, "New").await, ["filed"]);
         assert!(run(false).await.iter().all(|(_, new, _)| *new == 0), "a merge can be repeated");
+
+        let uids = north.mail.records(ann.id, inbox, Uid::MIN..=Uid::MAX).map_ok(|(uid, _)| uid);
+        let uids: Vec<Uid> = uids.try_collect().await.expect("lists");
+        let merged = UidSet::from_iter([uids[2]]);
+        north.mail.store_flags(ann.id, inbox, &merged, &flag, None).await.expect("stores");
+        north.mail.expunge(ann.id, inbox, Some(&merged)).await.expect("expunges");
+        run(false).await;
+        assert_eq!(north.texts(&ann, "INBOX").await, ["moved", "handed over"]);
     }
 }
