@@ -137,11 +137,11 @@ impl AccountMerge<'_> {
         let mut unknown = Vec::new();
         for (record, merged_before) in batch.iter().zip(self.mail.imported(account, &ids).await?) {
             if merged_before.is_some() {
-                // An earlier merge added this message, so `arrivals` lists it. Remove it from that list, so
-                // that it is not mistaken for a duplicate of another message.
-                arrivals.get_mut(&(record.internal_date, record.size_octets)).and_then(Vec::pop);
+                // An earlier merge added this message, so `arrivals` may list it. Remove it from that list,
+                // so that it is not mistaken for a duplicate of another message.
+                self.take_arrival(record, account, arrivals).await?;
             } else if !self.was_elsewhere(record).await?
-                && !self.has_arrived(record, account, arrivals).await?
+                && !self.take_arrival(record, account, arrivals).await?
             {
                 unknown.push(record);
             }
@@ -170,8 +170,8 @@ impl AccountMerge<'_> {
 
     /// Returns whether the same message has arrived here too. That happens if a backup region handed the
     /// message to the former primary region, never received the confirmation, and then sent the message to
-    /// this installation.
-    async fn has_arrived(
+    /// this installation. Removes the matching message from `arrivals`.
+    async fn take_arrival(
         &self,
         record: &MessageMetadata,
         account: AccountId,
