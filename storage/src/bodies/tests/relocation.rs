@@ -11,6 +11,7 @@ use super::Fixture;
 use super::faults::{Faulty, Switch};
 use crate::Error;
 use crate::bodies::{BodyStore, Bucket};
+use crate::kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use crate::kv::{Database, MemoryEngine};
 use crate::migrate::{ObjectMigration, ObjectProgress, ObjectTotals, Side, identity};
 
@@ -96,6 +97,28 @@ async fn relocation_copies_each_object_once() {
     same(&house, &target).await;
     let mark = std::fs::read_to_string(target.folder.path().join("cluster")).expect("marked");
     assert!(mark.starts_with("sterna cluster "), "{mark}");
+}
+
+#[tokio::test]
+async fn vanished_object_does_not_prevent_cleanup() {
+    let house = Fixture::new().await;
+    let vanishing = house.folder.path().join("objects").join(segment(2).to_string());
+    // The migration reads an object's progress record after listing the object and before copying it.
+    let notes = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {
+        if call == EngineCall::Get && vanishing.exists() {
+            std::fs::remove_file(&vanishing).expect("deleted");
+        }
+        Ok(())
+    });
+    let target = Target { notes: Database::new(notes), ..Target::new() };
+    house.objects.put(&segment(1), vec![1; 10].into()).await.expect("written");
+    let relocation = target.run(&house, true).await;
+    relocation.prepare(true).await.expect("empty");
+    assert_eq!(relocation.run(NOBODY).await.expect("copies").copied.objects, 1);
+    house.objects.delete(&segment(1)).await.expect("deleted");
+    house.objects.put(&segment(2), vec![2; 10].into()).await.expect("written");
+    assert_eq!(relocation.run(NOBODY).await.expect("copies").copied.objects, 0);
+    assert!(!target.file(&segment(1)).exists());
 }
 
 #[tokio::test]
