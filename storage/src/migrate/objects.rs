@@ -52,7 +52,7 @@ pub struct ObjectTotals {
 /// Progress of a migration of objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ObjectProgress {
-    /// Objects processed.
+    /// Objects that this run copied, or found already copied.
     pub seen: ObjectTotals,
     /// Objects that this run copied and read back.
     pub copied: ObjectTotals,
@@ -63,6 +63,13 @@ pub struct ObjectMigration {
     copier: ObjectCopier,
     progress_db: Database,
     identity: Option<Identity>,
+}
+
+enum CopyOutcome {
+    Copied,
+    AlreadyCopied,
+    /// A server has deleted the object since it was listed.
+    Vanished,
 }
 
 #[derive(Default)]
@@ -133,7 +140,7 @@ impl ObjectMigration {
     }
 
     /// Copies the objects that are not copied yet, and deletes from the target the objects that the source no
-    /// longer has. Calls `watcher` after each object.
+    /// longer has. Calls `watcher` after each object that still exists.
     pub async fn run(&self, watcher: &(dyn Fn(&ObjectProgress) + Send + Sync)) -> Result<ObjectProgress> {
         let (seen, copied) = (Counters::default(), Counters::default());
         let so_far = || ObjectProgress { seen: seen.stock(), copied: copied.stock() };
@@ -141,8 +148,11 @@ impl ObjectMigration {
             let listed = self.copier.source.list(folder).map_err(|error| Side::Source.label_error(error));
             let move_one = async |(path, octets)| {
                 let Some(name) = ObjectName::from_path(&path) else { return Ok(()) };
-                if self.move_one(name, octets).await? {
-                    copied.add(octets);
+                match self.move_one(name, octets).await? {
+                    CopyOutcome::Copied => copied.add(octets),
+                    CopyOutcome::AlreadyCopied => {}
+                    // `delete_gone` requires that each object in `seen` has a progress record.
+                    CopyOutcome::Vanished => return Ok(()),
                 }
                 seen.add(octets);
                 watcher(&so_far());
@@ -161,18 +171,17 @@ impl ObjectMigration {
         }
     }
 
-    /// Copies one object. Returns `false` if there was nothing to copy.
-    async fn move_one(&self, name: ObjectName, octets: u64) -> Result<bool> {
+    /// Copies one object, unless an earlier run has copied it.
+    async fn move_one(&self, name: ObjectName, octets: u64) -> Result<CopyOutcome> {
         let key = copied_object(|key| name.append_to(key));
         let noted = Side::Target.retry(async || self.progress_db.begin().get_snapshot(&key).await).await?;
         if noted.is_some_and(|noted| noted.starts_with(&octets.to_be_bytes())) {
-            return Ok(false);
+            return Ok(CopyOutcome::AlreadyCopied);
         }
         let upload = upload_of(|key| name.append_to(key));
         let record = async |id: Bytes| self.note(|tx| tx.set(upload.clone(), id.clone())).await;
         let digest = match self.copier.copy(name, octets, record).await {
-            // A server has deleted the object since it was listed.
-            Err((CopySide::Source, Error::NotFound(_))) => return Ok(false),
+            Err((CopySide::Source, Error::NotFound(_))) => return Ok(CopyOutcome::Vanished),
             Err((CopySide::Source, error)) => return Err(Side::Source.label_error(error)),
             Err((CopySide::Target, error)) => return Err(Side::Target.label_error(error)),
             Ok(digest) => digest,
@@ -183,7 +192,7 @@ impl ObjectMigration {
             tx.clear(upload.clone());
         })
         .await?;
-        Ok(true)
+        Ok(CopyOutcome::Copied)
     }
 
     async fn note(&self, change: impl Fn(&mut Transaction) + Send + Sync) -> Result<()> {
