@@ -1,10 +1,13 @@
 //! Groups and their members.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::fixture::*;
 use crate::Error;
 use crate::directory::{GroupSenders, MemberToken, NewGroup};
+use crate::kv::testing::intercepted::{EngineCall, InterceptedEngine};
+use crate::kv::{Database, MemoryEngine};
 use crate::limits::{LIST_BOUNCE_DAYS, LIST_BOUNCE_MEMORY, LIST_NAME_OCTETS};
 
 const DAY: Duration = Duration::from_secs(25 * 60 * 60);
@@ -85,6 +88,47 @@ async fn member_is_suspended_after_bounces_on_five_days() {
     assert!(member().await.is_suspended);
     directory.add_group_members(&dev, std::slice::from_ref(&bob)).await.expect("added");
     assert_eq!((member().await.bounces, member().await.is_suspended), (0, false));
+}
+
+#[tokio::test]
+async fn concurrent_bounces_report_one_suspension() {
+    let engine = MemoryEngine::new();
+    let database = Database::new(engine.clone());
+    let directory = Directory::open(database.clone()).await.expect("opens");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    group(&directory, "dev@a.example", true).await;
+    let (dev, bob) = (address("dev@a.example"), address("bob@x.example"));
+    directory.add_group_members(&dev, std::slice::from_ref(&bob)).await.expect("added");
+    let group = directory.group(&dev).await.expect("reads").expect("exists");
+    for _ in 1..LIST_BOUNCE_DAYS {
+        directory.record_member_bounce(&group, &bob).await.expect("recorded");
+        database.advance_clock(DAY).await.expect("set");
+    }
+    // Once armed, delays the next commit until the other call has finished.
+    let gate = Arc::new((AtomicBool::new(false), tokio::sync::Barrier::new(2)));
+    let hook = gate.clone();
+    let slow = Database::new(InterceptedEngine::new(engine, move |call| {
+        let gate = hook.clone();
+        Box::pin(async move {
+            if call == EngineCall::Commit && gate.0.swap(false, Ordering::SeqCst) {
+                gate.1.wait().await;
+                gate.1.wait().await;
+            }
+            Ok(())
+        })
+    }));
+    slow.now().await.expect("opens the clock");
+    let slow = Directory::open(slow).await.expect("opens");
+    let (is_armed, barrier) = &*gate;
+    is_armed.store(true, Ordering::SeqCst);
+    let winner = async {
+        barrier.wait().await;
+        let suspended = directory.record_member_bounce(&group, &bob).await;
+        barrier.wait().await;
+        suspended
+    };
+    let (winner, loser) = tokio::join!(winner, slow.record_member_bounce(&group, &bob));
+    assert_eq!((winner.expect("recorded"), loser.expect("recorded")), (true, false));
 }
 
 #[tokio::test]
