@@ -249,28 +249,25 @@ impl Directory {
 
     /// Records that mail to a member has failed permanently. Counts at most one bounce a day. Suspends the
     /// member after bounces on [`limits::LIST_BOUNCE_DAYS`] different days. Returns whether this call
-    /// suspended the member.
+    /// suspended the member. May return `false` for a suspension if the outcome of its commit was unknown.
     pub async fn record_member_bounce(&self, group: &AddressGroup, member: &Address) -> Result<bool> {
         const DAY: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
         let key = keys::group_member(group.domain, group.id, &member.lookup_key());
-        let suspended = Mutex::new(false);
         let write = self.shared.database.run_idempotent(async |tx| {
-            let Some(value) = tx.get(&key).await? else { return Ok(()) };
+            let Some(value) = tx.get(&key).await? else { return Ok(false) };
             let (mut record, now) = (GroupMemberRecord::decode(&value)?, tx.now().await?);
             let age = record.last_bounce.map(|last| now.since(last));
             if record.is_suspended || age.is_some_and(|age| age < DAY) {
-                return Ok(());
+                return Ok(false);
             }
             let is_forgotten = age.is_some_and(|age| age > limits::LIST_BOUNCE_MEMORY);
             record.bounces = if is_forgotten { 1 } else { record.bounces + 1 };
             record.last_bounce = Some(now);
             record.is_suspended = record.bounces >= limits::LIST_BOUNCE_DAYS;
-            *suspended.lock() = record.is_suspended;
             tx.set(key.clone(), record.encode());
-            Ok(())
+            Ok(record.is_suspended)
         });
-        write.await?;
-        Ok(suspended.into_inner())
+        write.await
     }
 }
 
