@@ -84,6 +84,7 @@ fn errors_name_line_and_key() {
     assert_wrong("[smtp]\nmx = 25\n", 2, "smtp.mx", "expected");
     assert_wrong("[log]\nformat = \"xml\"\n", 2, "log.format", "unknown variant `xml`");
     assert_wrong("[log]\nlevel = \"loud\"\n", 2, "log.level", "loud");
+    assert_wrong("[log]\nlevel = \"off,typo\"\n", 2, "log.level", "typo");
     assert_wrong("[server]\nhost_name = \"a b\"\n", 2, "server.host_name", "domain name");
     assert_wrong(
         "[login]\ntrusted_networks = [\"10.0.0.1/8\"]\n",
