@@ -320,7 +320,7 @@ fn shared_bodies(config: &Config) -> Option<InvalidSetting> {
 /// Checks the log filter. A single word must be a level; a module's name without a level is rejected.
 fn level(text: &str) -> Option<InvalidSetting> {
     let lone_word = |part: &&str| !part.contains(['=', '[']) && part.parse::<tracing::Level>().is_err();
-    if let Some(word) = text.split(',').map(str::trim).find(lone_word).filter(|word| *word != "off") {
+    if let Some(word) = text.split(',').map(str::trim).filter(|part| *part != "off").find(lone_word) {
         return Some((
             "log.level",
             format!("{word:?} is not a log level: use error, warn, info, debug, trace or off"),
