@@ -31,8 +31,22 @@ impl Cursor<'_> {
     }
 
     /// Parses what precedes the literal of a message, up to the end of the text. If no literal follows, the
-    /// message must be a CATENATE list of URLs.
+    /// message must be a CATENATE list of URLs. More messages can follow such a list.
     fn append_options(&mut self, has_literal: bool) -> Parse<AppendOptions> {
+        let (mut first, mut is_complete) = self.one_message(has_literal)?;
+        while is_complete && self.take(b' ') {
+            let (next, is_next_complete) = self.one_message(has_literal)?;
+            first.following.push(next);
+            is_complete = is_next_complete;
+        }
+        match self.is_at_end() && is_complete != has_literal {
+            true => Ok(first),
+            false => Err(MISSING_LITERAL),
+        }
+    }
+
+    /// Parses the options of one message. Also returns whether the message is complete without a literal.
+    fn one_message(&mut self, has_literal: bool) -> Parse<(AppendOptions, bool)> {
         let mut options = AppendOptions::default();
         if self.peek() == Some(b'(') {
             options.flags = self.flags(false)?;
@@ -53,10 +67,7 @@ impl Cursor<'_> {
         } else if self.take_word("UTF8 (") {
             options.literal_form = LiteralForm::Utf8;
         }
-        match self.is_at_end() && is_complete != has_literal {
-            true => Ok(options),
-            false => Err(MISSING_LITERAL),
-        }
+        Ok((options, is_complete))
     }
 
     /// Parses the URL parts of a CATENATE list, until a TEXT part begins or the list ends. Returns the URLs,

@@ -283,6 +283,9 @@ pub struct AppendOptions {
     pub urls: Option<Vec<String>>,
     /// How the literal that follows is written.
     pub literal_form: LiteralForm,
+    /// The messages that follow on the same line, if this message has only URLs (RFC 3502). A literal at the
+    /// end of the line belongs to the last of them. Their own `following` is empty.
+    pub following: Vec<AppendOptions>,
 }
 
 /// How the literal of a message, or of a message part, is written.

@@ -2,6 +2,8 @@
 //! The message is read into memory, which counts against the node's memory budget. Bare LFs are replaced by
 //! CR LF, except in a literal8. Finally, all messages are passed to `cmd::append`.
 
+use std::collections::VecDeque;
+
 use bytes::{Buf as _, Bytes};
 use sterna_gateway::metrics;
 use sterna_gateway::net::Reservation;
@@ -41,10 +43,14 @@ impl ImapConnection {
         let mut options = head.options.clone();
         // `held` keeps a reservation for the memory that each message still uses after `stage`.
         let (mut messages, mut held, mut octets) = (Vec::new(), Vec::new(), 0);
+        let mut queued = VecDeque::new();
         loop {
+            queued.extend(std::mem::take(&mut options.following));
+            // The literal belongs to the last message of its line.
+            let own_literal = literal.filter(|_| queued.is_empty());
             let admitted = match self.session.state() {
                 State::NotAuthenticated => Err(StatusResponse::bad("Log in first").into()),
-                _ => cmd::admit_append(&mut self.call(tag), &head, (&options, literal), octets).await,
+                _ => cmd::admit_append(&mut self.call(tag), &head, (&options, own_literal), octets).await,
             };
             let target = match admitted {
                 Ok(target) => target,
@@ -59,9 +65,10 @@ impl ImapConnection {
                 Err(error) => return self.finish_command(tag, Err(error)),
             };
             let form = options.literal_form;
-            let (received, composed_next) = match (options.urls.take(), literal) {
-                (None, Some(literal)) => (self.receive_whole(literal).await?, None),
-                (urls, literal) => match self.compose(tag, urls.unwrap_or_default(), literal, form).await? {
+            let after = queued.pop_front().map_or(Next::End, |more| Next::Message(more, literal));
+            let (received, composed_next) = match own_literal {
+                Some(literal) if options.urls.is_none() => (self.receive_whole(literal).await?, None),
+                _ => match self.compose(tag, &mut options, own_literal, after).await? {
                     Ok((message, reservation, next)) => (Ok((message, reservation)), Some(next)),
                     Err(error) => return self.finish_command(tag, Err(error)),
                 },

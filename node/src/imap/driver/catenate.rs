@@ -7,7 +7,7 @@ use super::append::Next;
 use super::connection::{CloseReason, ImapConnection};
 use crate::imap::cmd;
 use crate::imap::codec::append::{PartsEnd, next_parts};
-use crate::imap::codec::command::LiteralForm;
+use crate::imap::codec::command::AppendOptions;
 use crate::imap::codec::frame::{LiteralHead, literal_opening};
 use crate::imap::response::{CommandError, StatusResponse};
 use crate::limits;
@@ -19,17 +19,19 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
-    /// Receives the parts of the message. `urls` are the URLs that precede the first TEXT part. `literal` is
-    /// the announcement of that TEXT part, or `None` if the message has no TEXT part.
+    /// Receives the parts of the message. Takes the URLs that precede the first TEXT part out of `options`.
+    /// `literal` is the announcement of that TEXT part, or `None` if the message has no TEXT part. `next` is
+    /// what follows a message without a TEXT part; for other messages it must be `Next::End`.
     pub(super) async fn compose(
         &mut self,
         tag: &str,
-        mut urls: Vec<String>,
+        options: &mut AppendOptions,
         mut literal: Option<LiteralHead>,
-        mut form: LiteralForm,
+        mut next: Next,
     ) -> Result<Result<Composed, Refusal>, CloseReason> {
         let mut held = self.context.budget.empty_reservation_for(self.connection.peer.ip());
-        let (mut message, mut next) = (Vec::new(), Next::End);
+        let (mut urls, mut form) = (options.urls.take().unwrap_or_default(), options.literal_form);
+        let mut message = Vec::new();
         loop {
             for url in std::mem::take(&mut urls) {
                 let added = self.add_part(tag, &url, (&mut message, &mut held)).await;
