@@ -33,15 +33,25 @@ impl SortedResults<'_> {
             writer::number(call.out.buffer, u64::from(self.number(*uid)));
             call.out.drain().await?;
         }
-        if let Some(highest) = self.highest_modseq().filter(|_| by_modseq) {
+        if let Some(highest) = self.highest_modseq(self.uids.iter()).filter(|_| by_modseq) {
             writer::text(call.out.buffer, format_args!(" (MODSEQ {highest})"));
         }
         call.out.buffer.extend_from_slice(b"\r\n");
         Ok(())
     }
 
-    fn highest_modseq(&self) -> Option<u64> {
-        self.uids.iter().filter_map(|uid| self.known.by_uid(*uid)).map(|message| message.modseq.0).max()
+    fn highest_modseq<'u>(&self, uids: impl Iterator<Item = &'u Uid>) -> Option<u64> {
+        uids.filter_map(|uid| self.known.by_uid(*uid)).map(|message| message.modseq.0).max()
+    }
+
+    /// Returns the highest MODSEQ of the messages that `returns` selects (RFC 7162 §3.1.10, RFC 4731 §3.2).
+    fn highest_returned(&self, returns: SearchReturn) -> Option<u64> {
+        if returns.all || returns.count {
+            return self.highest_modseq(self.uids.iter());
+        }
+        let ends = [self.uids.first().filter(|_| returns.min), self.uids.last().filter(|_| returns.max)];
+        let page = returns.partial.map_or(0..0, |range| range.of(self.uids.len()));
+        self.highest_modseq(ends.into_iter().flatten().chain(&self.uids[page]))
     }
 
     /// Writes `* ESEARCH (TAG "a") UID ALL 5,3:4`.
@@ -64,7 +74,7 @@ impl SortedResults<'_> {
         if returns.count {
             writer::text(out, format_args!(" COUNT {}", self.uids.len()));
         }
-        if let Some(highest) = self.highest_modseq().filter(|_| by_modseq) {
+        if let Some(highest) = self.highest_returned(returns).filter(|_| by_modseq) {
             writer::text(out, format_args!(" MODSEQ {highest}"));
         }
         if let Some(range) = returns.partial {
