@@ -161,4 +161,27 @@ mod tests {
         assert!(begin_day(&stores.mail_db).await.expect("stored").is_some());
         assert_eq!(begin_day(&stores.mail_db).await.expect("stored"), None, "today's run is already claimed");
     }
+
+    #[tokio::test]
+    async fn upkeep_continues_after_a_failed_account() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let mut accounts = Vec::new();
+        for name in ["a.example", "b.example"] {
+            let name: DomainName = name.parse().expect("a name");
+            stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
+            // The mail store does not have this account, so its upkeep fails.
+            let broken = NewAccount::at(format!("ann@{name}").parse().expect("an address"));
+            stores.directory.create_account(broken, |_, _| std::future::ready(Ok(()))).await.expect("made");
+            let new = NewAccount::at(format!("bob@{name}").parse().expect("an address"));
+            let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+            let account = stores.directory.create_account(new, mailboxes).await.expect("made");
+            append(&stores, &account, "Trash").await;
+            accounts.push(account);
+        }
+        look_after_all(&stores, Timestamp::now().plus(DAY * 31), None).await.expect("done");
+        for account in &accounts {
+            assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
+        }
+    }
 }
