@@ -1,11 +1,12 @@
 //! Daily upkeep of mailboxes. Deletes old messages in Junk and Trash, if that is configured for the domain.
 //! Also warns the owners of mailboxes that are almost full.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway::scripts::MailFilter;
 use sterna_storage::Result;
-use sterna_storage::directory::Domain;
+use sterna_storage::directory::{Account, Domain};
 use sterna_storage::kv::{Database, idempotency};
 use sterna_storage::mailstore::SpecialUse;
 use sterna_storage::types::{OperationId, Timestamp};
@@ -59,7 +60,10 @@ async fn look_after_all(stores: &Stores, now: Timestamp, notices: Option<&MailFi
     loop {
         let page = stores.directory.domains(after.as_ref(), limits::UPKEEP_BATCH).await?;
         for domain in &page.items {
-            look_after(stores, domain, now, notices).await?;
+            if let Err(error) = look_after(stores, domain, now, notices).await {
+                let domain = &domain.name;
+                tracing::warn!(%domain, %error, "mailbox upkeep failed, will continue tomorrow");
+            }
         }
         let last = page.items.last().map(|last| last.name.clone());
         match (page.next, last) {
@@ -69,26 +73,25 @@ async fn look_after_all(stores: &Stores, now: Timestamp, notices: Option<&MailFi
     }
 }
 
+/// Runs the upkeep of a domain's accounts. Continues after an account that fails. Logs only the first such
+/// account, so that a storage outage does not flood the log.
 async fn look_after(
     stores: &Stores,
     domain: &Domain,
     now: Timestamp,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
-    let (mut after, mut expired) = (None, 0);
+    let (mut after, mut expired) = (None, 0_usize);
+    let (mut failed, mut first_failure) = (0_u64, None);
     let oldest = domain.trash_days.map(|days| now.minus(DAY * days));
     loop {
         let page = stores.directory.accounts(&domain.name, after.as_deref(), limits::UPKEEP_BATCH).await?;
         for account in &page.items {
-            if let Some(oldest) = oldest {
-                for mailbox in stores.mail.mailboxes(account.id).await? {
-                    if matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash)) {
-                        expired += stores.mail.expire(account.id, mailbox.id, oldest).await?;
-                    }
-                }
-            }
-            if let (Some(notices), Some(quota)) = (notices, account.quota_octets) {
-                notices.warn_of_quota(account, stores.mail.usage(account.id).await?.octets, quota).await?;
+            let expiry = expire(stores, account, oldest).await.map(|messages| expired += messages);
+            let warning = warn_of_quota(stores, account, notices).await;
+            if let Err(error) = expiry.and(warning) {
+                failed += 1;
+                first_failure = first_failure.or(Some((account.address.clone(), error)));
             }
         }
         after = page.next;
@@ -99,13 +102,33 @@ async fn look_after(
     if expired > 0 {
         tracing::info!(domain = %domain.name, messages = expired, "old messages in Junk and Trash deleted");
     }
+    if let Some((account, error)) = first_failure {
+        tracing::warn!(%account, %error, failed, "mailbox upkeep skipped accounts, will retry tomorrow");
+    }
     Ok(())
+}
+
+/// Deletes the messages that were added to Junk or Trash before `oldest`. Returns how many were deleted.
+async fn expire(stores: &Stores, account: &Account, oldest: Option<Timestamp>) -> Result<usize> {
+    let Some(oldest) = oldest else { return Ok(0) };
+    let mut expired = 0;
+    for mailbox in stores.mail.mailboxes(account.id).await? {
+        if matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash)) {
+            expired += stores.mail.expire(account.id, mailbox.id, oldest).await?;
+        }
+    }
+    Ok(expired)
+}
+
+async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<&MailFilter>) -> Result<()> {
+    let (Some(notices), Some(quota)) = (notices, account.quota_octets) else { return Ok(()) };
+    notices.warn_of_quota(account, stores.mail.usage(account.id).await?.octets, quota).await
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use sterna_storage::directory::{Account, NewAccount, NewDomain};
+    use sterna_storage::directory::{NewAccount, NewDomain};
     use sterna_storage::mailstore::{NewMessage, Quota};
     use sterna_storage::types::{DomainName, Flags};
 
