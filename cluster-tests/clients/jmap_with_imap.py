@@ -197,3 +197,20 @@ with urllib.request.urlopen(request, context=context, timeout=60) as events:
 assert "event: state" in lines, lines
 change = json.loads(lines.split("data: ")[1].splitlines()[0])["changed"][account]
 assert list(change) == ["Email"] and call("Email/changes", sinceState=change["Email"])["hasMoreChanges"] is False
+
+# Forms of other sites are refused, since a browser adds its stored password to them. Other clients may send
+# any content type.
+echo = json.dumps({"using": using, "methodCalls": [["Core/echo", {}, "a"]]}).encode()
+other = {"Origin": "https://other.example", "Content-Type": "text/plain"}
+for url, success in [(session["apiUrl"], 200), (session["uploadUrl"].replace("{accountId}", account), 201)]:
+    for headers, expected in [
+        ({**other, "Sec-Fetch-Mode": "navigate"}, 403),
+        ({**other, "Sec-Fetch-Mode": "navigate", "Origin": "null"}, 403),
+        ({**other, "Sec-Fetch-Mode": "no-cors"}, 403),
+        ({**other, "Accept": "text/html,*/*;q=0.8"}, 403),
+        ({**other, "Sec-Fetch-Mode": "cors"}, success),
+        ({**other, "Accept": "*/*"}, success),
+        ({**other, "Sec-Fetch-Mode": "navigate", "Origin": base}, success),
+        ({}, success),
+    ]:
+        assert http(url, echo, headers)[0] == expected, (url, headers)
