@@ -1,8 +1,8 @@
 //! The HTTP side of JMAP: logins, the session object, requests, files and events.
 //!
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider
-//! (Bearer). Web pages of any origin may send requests (CORS). This is safe because JMAP does not
-//! authenticate by cookie: a page can log in only if it knows the password or token.
+//! (Bearer). Web pages of any origin may send requests (CORS). JMAP does not authenticate by cookie, but a
+//! browser may add a stored Basic login to a request. So forms and WebSockets of other sites are refused.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -107,6 +107,10 @@ async fn authenticate(
     next: Next,
 ) -> Response {
     let peer = client.peer.ip();
+    let is_post = request.method() == Method::POST;
+    if is_post && is_cross_site_form(request.headers(), &base(&context, is_public, request.headers())) {
+        return problem(StatusCode::FORBIDDEN, "forms of other sites cannot send JMAP requests");
+    }
     let Some(credentials) = credentials(request.headers()) else { return unauthorized(&context, "log in") };
     if !is_secure(is_public, request.headers()) && !may_log_in_without_tls(&context, peer) {
         return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
@@ -137,6 +141,24 @@ async fn authenticate(
             }
         }
     }
+}
+
+fn is_other_origin(headers: &HeaderMap, base: &str) -> bool {
+    forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(base))
+}
+
+/// Returns whether another site sent the request by a form or a `no-cors` fetch. Neither can set an
+/// Authorization header, so any login is one that the browser has stored.
+///
+/// A CORS fetch passes with any content type, because web clients upload plain text with their own login. A
+/// fetch of plain text with the stored login has the same headers, so it passes too.
+fn is_cross_site_form(headers: &HeaderMap, base: &str) -> bool {
+    let is_form = match forwarded(headers, "sec-fetch-mode") {
+        Some(mode) => matches!(mode, "navigate" | "no-cors"),
+        // Older browsers send no mode. Their forms ask for a page.
+        None => forwarded(headers, "accept").is_some_and(|types| types.starts_with("text/html")),
+    };
+    is_form && is_other_origin(headers, base)
 }
 
 fn unauthorized(context: &JmapContext, detail: &str) -> Response {
@@ -423,7 +445,7 @@ async fn open_socket(
     let base = base(&context, is_public, headers);
     // The origin must be checked here, because CORS does not apply to WebSockets. A browser adds its stored
     // password for this server to the handshake, even if another site opens the WebSocket.
-    if forwarded(headers, "origin").is_some_and(|origin| !origin.eq_ignore_ascii_case(&base)) {
+    if is_other_origin(headers, &base) {
         return problem(StatusCode::FORBIDDEN, "pages of other sites cannot open a WebSocket");
     }
     let Some(permit) = context.socket_permit(account.id) else {
