@@ -1,5 +1,7 @@
 //! Creates a message from the properties of an Email (RFC 8621 §4.6).
 
+use std::collections::HashSet;
+
 use mail_builder::headers::address::Address;
 use mail_builder::headers::content_type::ContentType;
 use mail_builder::headers::message_id::MessageId;
@@ -70,11 +72,8 @@ impl<'c> EmailBuilder<'c> {
         let body: Vec<_> =
             ["bodyStructure", "textBody", "htmlBody", "attachments"].map(|name| email.remove(name)).into();
         fields.extend(header_fields(email, false)?);
-        if let Some(position) = (1..fields.len()).find(|at| {
-            let is_same = |other: &(String, HeaderType<'_>)| other.0.eq_ignore_ascii_case(&fields[*at].0);
-            fields[..*at].iter().any(is_same) && !fields[*at].0.to_ascii_lowercase().starts_with("x-")
-        }) {
-            return Err(SetError::invalid([fields[position].0.clone()], "the field is given twice"));
+        if let Some(name) = repeated_field(&fields) {
+            return Err(SetError::invalid([name], "the field is given twice"));
         }
         let has = |fields: &HeaderFields, name: &str| {
             fields.iter().any(|(field, _)| field.eq_ignore_ascii_case(name))
@@ -240,6 +239,15 @@ impl<'c> EmailBuilder<'c> {
             false => Ok(octets.into()),
         }
     }
+}
+
+/// Returns the name of the first field that repeats an earlier one. `X-` fields may repeat.
+fn repeated_field(fields: &[(String, HeaderType<'_>)]) -> Option<String> {
+    let mut seen = HashSet::new();
+    fields.iter().find_map(|(name, _)| {
+        let lower = name.to_ascii_lowercase();
+        (!lower.starts_with("x-") && !seen.insert(lower)).then(|| name.clone())
+    })
 }
 
 fn text_part(kind: &'static str, text: &'static str) -> MimePart<'static> {

@@ -2,7 +2,7 @@
 //! does, with the same rights and limits. A submission cannot be cancelled (`undoStatus` is always `final`),
 //! and no object is stored for it. Delivery reports arrive by mail.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -155,11 +155,12 @@ fn generated(header: &ImapEnvelope<'_>, identity: &str) -> Envelope {
     let sender = header.sender().iter().find(with_domain).map(header_forms::email);
     let address = |email: String| EnvelopeAddress { email, parameters: None };
     let mut recipients: Vec<String> = Vec::new();
+    let mut seen = HashSet::new();
     for entry in
         [&header.to, &header.cc, &header.bcc].into_iter().flatten().filter(|entry| entry.host.is_some())
     {
         let email = header_forms::email(entry);
-        if !recipients.iter().any(|known| known.eq_ignore_ascii_case(&email)) {
+        if seen.insert(email.to_ascii_lowercase()) {
             recipients.push(email);
         }
     }
