@@ -386,4 +386,16 @@ mod tests {
         let date = written(Form::Date, json!("2014-10-30T14:12:00+08:00"));
         assert_eq!(date.as_deref(), Some("Thu, 30 Oct 2014 14:12:00 +0800\r\n"));
     }
+
+    #[test]
+    fn one_entry_cannot_expand_to_several() {
+        let is_accepted = |email: &str| addresses(&json!([{"email": email}])).is_some();
+        for email in [r#""a"@x>, <b@x"#, r#""a>, <b@x"#, r#""a\\">, <"b"@x"#, r#""a"@x;"#] {
+            assert!(!is_accepted(email), "{email}");
+        }
+        for email in [r#""a,b"@x"#, r#""a\">;"@x"#, r#""ann"#, "ann"] {
+            assert!(is_accepted(email), "{email}");
+        }
+        assert!(header_value(Form::Urls, &json!(["mailto:a@x>, <mailto:b@x"])).is_none());
+    }
 }
