@@ -326,7 +326,8 @@ fn header_value(form: Form, value: &Value) -> Option<HeaderType<'static>> {
             MessageId::from(ids).into()
         }
         Form::Urls => {
-            let urls: Vec<String> = texts()?.iter().map(|url| format!("<{url}>")).collect();
+            let bracketed = |url: &String| (!url.contains(['<', '>'])).then(|| format!("<{url}>"));
+            let urls = texts()?.iter().map(bracketed).collect::<Option<Vec<_>>>()?;
             Raw::new(urls.join(", ")).into()
         }
     })
@@ -336,12 +337,26 @@ fn addresses(value: &Value) -> Option<Vec<Address<'static>>> {
     let address = |one: &Value| {
         let email = clean(one["email"].as_str()?);
         // Drafts may have incomplete addresses, so the syntax is not fully checked. Characters that would
-        // change how the rest of the field is parsed are refused, unless the address starts with a quote.
-        let is_plain = !email.contains(['<', '>', ',', ';']) || email.starts_with('"');
+        // change how the rest of the field is parsed are refused, except in a quoted local part.
+        let is_plain = !after_quoted_string(&email).unwrap_or(&email).contains(['<', '>', ',', ';']);
         let name = one["name"].as_str().map(clean).filter(|name| !name.is_empty());
         is_plain.then(|| Address::new_address(name, email.trim().to_owned()))
     };
     value.as_array()?.iter().map(address).collect()
+}
+
+/// Returns the text after a leading quoted string (RFC 5322 §3.2.4); `None` if there is no complete one.
+fn after_quoted_string(text: &str) -> Option<&str> {
+    let mut characters = text.strip_prefix('"')?.chars();
+    loop {
+        match characters.next()? {
+            '"' => return Some(characters.as_str()),
+            '\\' => {
+                characters.next()?;
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Converts a valid JMAP `Date` to the date format of RFC 5322, keeping its time zone.
