@@ -222,3 +222,9 @@ started = time.monotonic()
 refused = call("Email/set", create={"a": {"mailboxIds": {inbox: True}, **fields, "header:Z:all": ["a", "b"]}})
 assert refused["notCreated"]["a"]["properties"] == ["Z"], refused
 assert time.monotonic() - started < 15, "the check for repeated fields is too slow"
+
+# A new mailbox reports the sort order of its role.
+trash = mailboxes["trash"]
+assert call("Mailbox/set", destroy=[trash["id"]])["destroyed"] == [trash["id"]]
+made = call("Mailbox/set", create={"a": {"name": "Bin", "role": "trash"}})["created"]["a"]
+assert made["sortOrder"] == trash["sortOrder"], made
