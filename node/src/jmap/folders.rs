@@ -45,6 +45,13 @@ pub(super) fn special_use(wanted: &str) -> Option<SpecialUse> {
     [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
 }
 
+/// Returns the `sortOrder` of a mailbox with this role.
+pub(super) fn sort_order(role: Option<&str>) -> u32 {
+    let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
+    let position = role.and_then(|role| roles.iter().position(|one| *one == role));
+    position.map_or(100, |position| 10 * (position as u32 + 1))
+}
+
 impl Folders {
     /// Reads all mailboxes of an account, with their counters.
     pub(super) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
@@ -96,9 +103,7 @@ impl Folders {
 impl Folder {
     /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
     pub(super) fn sort_order(&self) -> u32 {
-        let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
-        let position = self.role.and_then(|role| roles.iter().position(|one| *one == role));
-        position.map_or(100, |position| 10 * (position as u32 + 1))
+        sort_order(self.role)
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use sterna_storage::mailstore::MailboxName;
 
 use super::error::{MethodResult, SetError};
-use super::folders::{Folder, Folders, special_use};
+use super::folders::{Folder, Folders, sort_order, special_use};
 use super::ids;
 use super::mailbox_get::{COUNTS, rights};
 use super::objects::{SetArguments, SetResults};
@@ -116,8 +116,8 @@ async fn create(request: &Request<'_>, folders: &Folders, properties: &Value) ->
     request.store().set_subscribed(request.id(), &mailbox.name, is_subscribed).await?;
     let id = sterna_gateway::message::mailbox_id(request.id(), mailbox.uid_validity);
     let mut created = json!({
-        "id": id, "sortOrder": 100, "totalEmails": 0, "unreadEmails": 0, "totalThreads": 0, "unreadThreads": 0,
-        "myRights": rights(false),
+        "id": id, "sortOrder": sort_order(text("role")), "myRights": rights(false),
+        "totalEmails": 0, "unreadEmails": 0, "totalThreads": 0, "unreadThreads": 0,
     });
     let usual = [("parentId", Value::Null), ("role", Value::Null), ("isSubscribed", true.into())];
     for (name, value) in usual.into_iter().filter(|(name, _)| !properties.contains_key(*name)) {
