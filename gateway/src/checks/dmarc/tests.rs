@@ -31,6 +31,7 @@ async fn dmarc_results_follow_records() {
         names.add(&format!("_dmarc.{name}"), "TXT", record);
     }
     names.add("mail.plain.example", "A", "192.0.2.1");
+    names.add("text.plain.example", "TXT", "no address, no MX");
     names.add("_dmarc.evil.plain.example.net", "TXT", "TIMEOUT");
     let resolver = names.resolver().await;
     let reject = Some(Policy::Reject);
@@ -43,6 +44,8 @@ async fn dmarc_results_follow_records() {
         // This subdomain is a separate organizational domain.
         ("plain.example", "unit.plain.example", Fail, reject),
         ("mail.plain.example", "x.example", Fail, Some(Policy::Quarantine)),
+        // A record of any type makes a domain exist (RFC 9989 §A.4).
+        ("text.plain.example", "x.example", Fail, Some(Policy::Quarantine)),
         ("missing.plain.example", "x.example", Fail, Some(Policy::None)),
         ("mail.plain.example", "news.plain.example", Pass, Some(Policy::Quarantine)),
         ("strict.example", "strict.example", Pass, reject),
