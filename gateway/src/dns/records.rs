@@ -100,21 +100,40 @@ impl Resolver {
         self.records(&name, RecordType::PTR, host).await
     }
 
+    /// Returns whether a name exists. Only NXDOMAIN means that it does not (RFC 8020).
+    pub(crate) async fn exists(&self, name: &str) -> Result<bool, LookupError> {
+        // For other types, the response code would describe the target of an alias, not the name itself.
+        Ok(self.records_if_exists(name, RecordType::CNAME, |_| Some(())).await?.is_some())
+    }
+
     async fn records<T>(
         &self,
         name: &str,
         kind: RecordType,
         value: impl Fn(&RData) -> Option<T>,
     ) -> Records<T> {
+        Ok(self.records_if_exists(name, kind, value).await?.unwrap_or_default())
+    }
+
+    /// Returns the records of a name, or `None` if the name does not exist.
+    async fn records_if_exists<T>(
+        &self,
+        name: &str,
+        kind: RecordType,
+        value: impl Fn(&RData) -> Option<T>,
+    ) -> Result<Option<Vec<T>>, LookupError> {
         // A string that is not a valid DNS name has no records.
-        let Some(parsed) = dns_name(name) else { return Ok(Vec::new()) };
+        let Some(parsed) = dns_name(name) else { return Ok(None) };
         let failed = || LookupError { name: name.to_owned() };
         if self.silence.is_open() {
             return Err(failed());
         }
         match self.servers.lookup(&parsed, kind).await {
-            Ok(lookup) => Ok(lookup.answers().iter().filter_map(|record| value(&record.data)).collect()),
-            Err(error) if error.is_no_records_found() => Ok(Vec::new()),
+            Ok(lookup) => {
+                Ok(Some(lookup.answers().iter().filter_map(|record| value(&record.data)).collect()))
+            }
+            Err(error) if error.is_nx_domain() => Ok(None),
+            Err(error) if error.is_no_records_found() => Ok(Some(Vec::new())),
             Err(error) => {
                 tracing::debug!(name, %kind, %error, "DNS lookup failed");
                 if is_silence(&error) {

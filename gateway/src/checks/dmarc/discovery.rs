@@ -31,7 +31,8 @@ pub(super) async fn policy(resolver: &Resolver, domain: &str) -> Result<Option<A
     let of_suffix = || walk.iter().find(|(_, record)| record.is_public_suffix == Some(true));
     let Some((name, record)) = of_organization.or_else(of_suffix) else { return Ok(None) };
     let mut policy = record.of_subdomains;
-    if record.of_missing_subdomains != policy && !exists(resolver, domain).await? {
+    // A domain with a record of any type exists (RFC 9989 §3.2.13).
+    if record.of_missing_subdomains != policy && !resolver.exists(domain).await? {
         policy = record.of_missing_subdomains;
     }
     Ok(Some(AppliedPolicy { domain: name.clone(), record: *record, policy }))
@@ -88,16 +89,6 @@ fn select_organization<'a>(domain: &'a str, walk: &'a Walk) -> &'a str {
         }
     }
     walk.last().map_or(domain, |(name, _)| name)
-}
-
-/// Returns whether a domain has an address record or an MX record (RFC 9989 §3.2.13).
-async fn exists(resolver: &Resolver, domain: &str) -> Result<bool, LookupError> {
-    let (v4, v6, mx) = tokio::join!(
-        resolver.host_addresses(domain, false),
-        resolver.host_addresses(domain, true),
-        resolver.mx_hosts(domain)
-    );
-    Ok(!v4?.is_empty() || !v6?.is_empty() || !mx?.is_empty())
 }
 
 #[cfg(test)]
