@@ -464,6 +464,17 @@ mod tests {
     }
 
     #[test]
+    fn unchecked_author_domain_makes_message_junk() {
+        let policy = PolicyConfig::default();
+        let padded = || Facts { author_domains: crate::limits::AUTHOR_DOMAINS + 1, ..plain() };
+        // The sender may own all domains that are checked.
+        for facts in [padded(), Facts { dmarc: dmarc(DmarcResult::Pass, Policy::Reject), ..padded() }] {
+            assert_eq!(decide(&facts, &policy).verdict.action, Action::Junk, "{facts:?}");
+            assert!(!is_author_confirmed(&facts, &policy), "{facts:?}");
+        }
+    }
+
+    #[test]
     fn filters_decide_by_result_and_policy() {
         let defaults = PolicyConfig::default();
         let lenient = PolicyConfig { malware: MalwareAction::Junk, ..PolicyConfig::default() };
