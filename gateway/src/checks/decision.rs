@@ -13,6 +13,7 @@ use super::signatures::{ArcResult, SignatureResult};
 use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
 use crate::filters::{Scan, ScanResult};
+use crate::limits;
 
 /// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +99,7 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
 fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut signals = Vec::new();
     // Sender signals count only if neither this server nor a trusted ARC sealer has authenticated the author.
-    if !facts.dmarc.is_aligned && !has_trusted_seal(facts, policy) {
+    if !is_author_confirmed(facts, policy) {
         signals.extend(sender_signals(facts, policy));
     }
     signals.extend(client_signals(facts, policy));
@@ -173,7 +174,12 @@ pub(super) fn is_sender_confirmed(facts: &Facts) -> bool {
 
 /// Returns whether the domain in From is confirmed, either by this server or by a trusted ARC sealer.
 pub fn is_author_confirmed(facts: &Facts, policy: &PolicyConfig) -> bool {
-    facts.dmarc.is_aligned || has_trusted_seal(facts, policy)
+    (facts.dmarc.is_aligned && !has_unchecked_author(facts)) || has_trusted_seal(facts, policy)
+}
+
+/// Returns whether From has more domains than DMARC checks. The others may be forged (RFC 9989 §11.5).
+fn has_unchecked_author(facts: &Facts) -> bool {
+    facts.author_domains > limits::AUTHOR_DOMAINS
 }
 
 /// Returns whether a forwarded copy would be quarantined or rejected for DMARC at the next server. That
@@ -225,6 +231,9 @@ fn sender_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
         SpfResult::Fail => signals.push(signal("spf-fail", 20, false)),
         SpfResult::SoftFail => signals.push(signal("spf-softfail", 10, false)),
         _ => {}
+    }
+    if has_unchecked_author(facts) {
+        signals.push(failure("dmarc-incomplete", policy.dmarc_fail, true));
     }
     if facts.author_domains != 1 {
         signals.push(signal("from-invalid", 30, false));
@@ -466,7 +475,7 @@ mod tests {
     #[test]
     fn unchecked_author_domain_makes_message_junk() {
         let policy = PolicyConfig::default();
-        let padded = || Facts { author_domains: crate::limits::AUTHOR_DOMAINS + 1, ..plain() };
+        let padded = || Facts { author_domains: limits::AUTHOR_DOMAINS + 1, ..plain() };
         // The sender may own all domains that are checked.
         for facts in [padded(), Facts { dmarc: dmarc(DmarcResult::Pass, Policy::Reject), ..padded() }] {
             assert_eq!(decide(&facts, &policy).verdict.action, Action::Junk, "{facts:?}");
