@@ -1,8 +1,13 @@
 //! Deliveries to domains with an MTA-STS policy.
 
+use hickory_resolver::proto::op::Message;
+use hickory_resolver::proto::rr::rdata::TLSA;
+use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector};
+use hickory_resolver::proto::rr::{RData, Record, RecordType};
 use rustls::RootCertStore;
 use sterna_storage::kv::{Database, MemoryEngine};
 use sterna_storage::policy_cache::PolicyCache;
+use tokio::io::AsyncReadExt;
 
 use super::*;
 use crate::mta_sts::StsPolicies;
@@ -67,6 +72,51 @@ async fn enforced_policy_requires_verified_tls() {
     assert_eq!((count(&forged, "MAIL"), count(&bare, "MAIL")), (0, 0));
     // `free.test` uses the same host as `plain.test`, but has no policy.
     assert_eq!(run(&outbound, &["b@free.test"]).await, ["bare.test"]);
+}
+
+/// Starts a name server that marks all answers as validated. Each name has only an unusable TLSA record.
+async fn resolver_with_unusable_tlsa() -> Resolver {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
+    let servers = vec![listener.local_addr().expect("bound")];
+    tokio::spawn(async move {
+        while let Ok((mut socket, _)) = listener.accept().await {
+            let mut query = vec![0; usize::from(socket.read_u16().await.expect("a length"))];
+            socket.read_exact(&mut query).await.expect("a query");
+            let mut answer = Message::from_vec(&query).expect("valid").into_response();
+            answer.metadata.authentic_data = true;
+            let question = answer.queries[0].clone();
+            if question.query_type() == RecordType::TLSA {
+                let record = TLSA::new(CertUsage::PkixEe, Selector::Spki, Matching::Sha256, vec![0; 32]);
+                answer.add_answer(Record::from_rdata(question.name().clone(), 60, RData::TLSA(record)));
+            }
+            let octets = answer.to_vec().expect("encodes");
+            socket.write_u16(u16::try_from(octets.len()).expect("short")).await.expect("sent");
+            socket.write_all(&octets).await.expect("sent");
+        }
+    });
+    Resolver::new(&DnsConfig { servers, ..DnsConfig::default() }).expect("a resolver")
+}
+
+#[tokio::test]
+async fn enforced_policy_applies_despite_unusable_tlsa_records() {
+    let port = free_port().await;
+    let (outbound, zone) = outbound(port, &["free A 127.0.1.2", "forged A 127.0.1.3"]).await;
+    let ((_, trusting), (foreign, _)) = (certificate("forged.test"), certificate("other.test"));
+    let cache = PolicyCache::new(Database::new(MemoryEngine::new()));
+    let domain = "forged.test".parse().expect("a name");
+    let text = "version: STSv1\nmode: enforce\nmx: forged.test\nmax_age: 86400\n";
+    cache.store(&domain, "1", text, Duration::from_secs(86_400)).await.expect("stored");
+    outbound.follow_policies(StsPolicies::new(resolver(&zone), cache, trusting, 1));
+    outbound.follow_tlsa_records(resolver_with_unusable_tlsa().await);
+    let untrusted = || Answers { tls: Some(Some(foreign.clone())), ..Answers::default() };
+    server(at(2, port), untrusted()).await;
+    let forged = server(at(3, port), untrusted()).await;
+
+    // Without a policy, any certificate is accepted (RFC 7672 §2.2).
+    assert_eq!(run(&outbound, &["b@free.test"]).await, ["free.test"]);
+    let status = run(&outbound, &["b@forged.test"]).await;
+    assert!(status[0].starts_with("4."), "{status:?}");
+    assert_eq!(count(&forged, "MAIL"), 0);
 }
 
 /// Delivers a message for which the sender requires TLS, waives it, or specifies nothing.
