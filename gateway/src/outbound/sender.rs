@@ -16,6 +16,7 @@ use super::provider::{Limited, Providers, Urgency};
 use super::request::{DeliveryRequest, DeliveryResult};
 use super::required_tls::{PolicyRoute, RequiredTls};
 use super::route::{MailRoute, Router};
+use super::route_rules::{RouteRule, TlsRequirement};
 use super::sts_route::{StsRoute, StsRoutes};
 use super::time_limit::SlowDeliveries;
 use crate::dns::Resolver;
@@ -174,19 +175,25 @@ impl Outbound {
         if reports::is_report_sender(&job.request.sender) || job.request.sender_tls == SenderTls::Optional {
             return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), job).run(route).await;
         }
-        // A host's TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
-        let (host_rules, route) = match inner.dane.get() {
+        // A host's usable TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
+        let (mut host_rules, route) = match inner.dane.get() {
             Some(dane) => dane.apply(&job.destination, rule, route).await,
             None => (HostRules::new(), route),
         };
-        let is_verified =
-            |found: &MailRoute| found.hosts.iter().all(|host| host_rules.contains_key(&host.name));
+        let verifies = |own: &Arc<RouteRule>| own.required_by == Some(TlsRequirement::Dane);
+        let is_verified = |found: &MailRoute| {
+            found.hosts.iter().all(|host| host_rules.get(&host.name).is_some_and(verifies))
+        };
         let StsRoute { rule: strict, route, tested } = match inner.sts.get() {
             Some(sts) if !route.as_ref().is_ok_and(is_verified) => {
                 sts.apply(&job.destination, rule.clone(), route).await
             }
             _ => StsRoute { rule: rule.clone(), route, tested: None },
         };
+        if strict.required_by == Some(TlsRequirement::MtaSts) {
+            // A host with only unusable TLSA records gets the policy's certificate check instead.
+            host_rules.retain(|_, own| verifies(own));
+        }
         let mut followed = PolicyRoute { rule: strict, host_rules, route };
         if job.request.needs_require_tls() {
             followed = inner.required_tls.apply(&job.destination, rule, followed, inner.dane.get()).await;
