@@ -250,6 +250,37 @@ async fn single_message_and_deleted_account_return() {
 }
 
 #[tokio::test]
+async fn disabled_account_is_never_enabled_during_restore() {
+    let home = Installation::new().await;
+    let (ann, _) = home.account("ann@a.example").await;
+    let restrict = |account: &mut crate::directory::Account| {
+        (account.enabled, account.keep_copy, account.recipients_per_day) = (false, false, Some(3));
+        Ok(())
+    };
+    home.directory.update_account(ann, restrict).await.expect("changed");
+    let backup = home.back_up().await;
+    home.directory.delete_account(ann).await.expect("deleted");
+
+    // An interruption can leave any state that is visible while the restore runs.
+    let is_done = std::cell::Cell::new(false);
+    let restore = async {
+        home.restore(backup.at, wish("ann@a.example")).await;
+        is_done.set(true);
+    };
+    let watch = async {
+        while !is_done.get() {
+            tokio::task::yield_now().await;
+            for account in home.directory.accounts_by_id(None, 10).await.expect("lists") {
+                assert!(!account.enabled && !account.keep_copy, "{account:?}");
+                assert_eq!(account.recipients_per_day, Some(3));
+            }
+        }
+    };
+    tokio::join!(restore, watch);
+    assert_eq!(home.directory.accounts_by_id(None, 10).await.expect("lists").len(), 1);
+}
+
+#[tokio::test]
 async fn interrupted_backup_continues() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
