@@ -9,7 +9,7 @@ use super::contents::BackupContents;
 use super::foreign_message::{self, CopiedBody, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, match_bodies};
 use crate::bodies::BodyStore;
-use crate::directory::{Account, Alias, Directory, FilterScript, NewAccount};
+use crate::directory::{Account, Alias, Directory, FilterScript};
 use crate::limits::{DIRECTORY_PAGE_ITEMS, RESTORED_MESSAGES_BATCH, RESTORED_OCTETS_BATCH};
 use crate::mailstore::{
     BodyRef, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota, SpecialUse,
@@ -188,24 +188,8 @@ impl AccountRestore<'_> {
 
     /// Creates a deleted account again, with its password, settings, scripts and aliases.
     async fn create_account(&self, old: &Account) -> Result<Arc<Account>> {
-        let new = NewAccount {
-            address: old.address.clone(),
-            name: old.name.clone(),
-            password_hash: old.password_hash.clone(),
-            quota_octets: old.quota_octets,
-            forward: old.forward.clone(),
-            shared: old.shared,
-            scram: Vec::new(),
-        };
-        let account =
-            self.directory.create_account(new, |id, domain| self.mail.init_account(id, domain)).await?;
-        let update = |account: &mut Account| {
-            account.enabled = old.enabled;
-            account.keep_copy = old.keep_copy;
-            account.recipients_per_day = old.recipients_per_day;
-            Ok(())
-        };
-        let account = self.directory.update_account(account.id, update).await?;
+        let init_mailboxes = |id, domain| self.mail.init_account(id, domain);
+        let account = self.directory.recreate_account(old, init_mailboxes).await?;
         for script in self.backup.directory.scripts(old.id).await? {
             let Some(text) = self.backup.directory.script(old.id, &script.name).await? else { continue };
             let name = script.name;

@@ -79,6 +79,45 @@ impl Directory {
     where
         F: Future<Output = Result<()>> + Send,
     {
+        let account = self.prepare_account(new, init_mailboxes).await?;
+        self.store_account(&account).await
+    }
+
+    /// Like [`Directory::create_account`], with the password and settings of the deleted account `old`. One
+    /// transaction writes them all, so the account never exists with fewer restrictions than it had.
+    pub(crate) async fn recreate_account<F>(
+        &self,
+        old: &Account,
+        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
+    ) -> Result<Arc<Account>>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
+        let new = NewAccount {
+            address: old.address.clone(),
+            name: old.name.clone(),
+            password_hash: old.password_hash.clone(),
+            quota_octets: old.quota_octets,
+            forward: old.forward.clone(),
+            shared: old.shared,
+            scram: Vec::new(),
+        };
+        let mut account = self.prepare_account(new, init_mailboxes).await?;
+        account.enabled = old.enabled;
+        account.keep_copy = old.keep_copy;
+        account.recipients_per_day = old.recipients_per_day;
+        self.store_account(&account).await
+    }
+
+    /// Checks a new account, assigns its id and creates its mailboxes. Does not write the account.
+    async fn prepare_account<F>(
+        &self,
+        new: NewAccount,
+        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
+    ) -> Result<Account>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
         let domain =
             self.shared.database.run(async |tx| domain_of_free_address(tx, &new.address).await).await?;
         let mut account = new.made(AccountId(self.new_id().await?), domain);
@@ -91,9 +130,14 @@ impl Directory {
             account.id = AccountId(self.new_id().await?);
             tried += 1;
         }
-        let id = account.id;
+        Ok(account)
+    }
+
+    /// Writes an account that [`Self::prepare_account`] has returned.
+    async fn store_account(&self, account: &Account) -> Result<Arc<Account>> {
+        let (id, domain) = (account.id, account.domain);
         self.change(async |tx| {
-            let [address, record] = insert_account(tx, &account).await?;
+            let [address, record] = insert_account(tx, account).await?;
             change_log::append(tx, vec![address, record, CacheKey::Members(domain)]).await
         })
         .await?;
