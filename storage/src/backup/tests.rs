@@ -250,6 +250,25 @@ async fn single_message_and_deleted_account_return() {
 }
 
 #[tokio::test]
+async fn deleted_account_returns_with_its_second_factor() {
+    let home = Installation::new().await;
+    let directory = home.directory.clone().with_cluster_key(Secret::new(KEY));
+    let (ann, _) = home.account("ann@a.example").await;
+    directory.start_second_factor(ann, &Secret::new(vec![1; 20])).await.expect("started");
+    directory.confirm_second_factor(ann, 5, &[[2; 16]]).await.expect("confirmed");
+    let backup = home.back_up().await;
+    directory.delete_account(ann).await.expect("deleted");
+
+    home.restore(backup.at, wish("ann@a.example")).await;
+    let account = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
+    let account = account.expect("exists again");
+    assert!(account.second_factor);
+    let factor = directory.second_factor(account.id).await.expect("reads").expect("restored");
+    assert_eq!(factor.secret.expose(), &vec![1_u8; 20]);
+    assert_eq!((factor.is_confirmed, factor.last_step, factor.recovery_codes), (true, 5, vec![[2; 16]]));
+}
+
+#[tokio::test]
 async fn disabled_account_is_never_enabled_during_restore() {
     let home = Installation::new().await;
     let (ann, _) = home.account("ann@a.example").await;
