@@ -67,7 +67,7 @@ impl BackupTarget {
         Ok(BackupContents {
             summary: manifest.summary,
             mail: MailStore::new(mail.clone(), bodies.clone(), settings),
-            directory: Directory::open(config.clone()).await?,
+            directory: Directory::open(config.clone()).await?.with_cluster_key(self.cluster_key.clone()),
             databases: InstallationDatabases { mail, config },
             bodies,
             target: self.clone(),

@@ -186,10 +186,11 @@ impl AccountRestore<'_> {
         Ok(folders)
     }
 
-    /// Creates a deleted account again, with its password, settings, scripts and aliases.
+    /// Creates a deleted account again, with its password, second factor, settings, scripts and aliases.
     async fn create_account(&self, old: &Account) -> Result<Arc<Account>> {
+        let factor = self.backup.directory.second_factor(old.id).await?.filter(|factor| factor.is_confirmed);
         let init_mailboxes = |id, domain| self.mail.init_account(id, domain);
-        let account = self.directory.recreate_account(old, init_mailboxes).await?;
+        let account = self.directory.recreate_account(old, factor.as_ref(), init_mailboxes).await?;
         for script in self.backup.directory.scripts(old.id).await? {
             let Some(text) = self.backup.directory.script(old.id, &script.name).await? else { continue };
             let name = script.name;

@@ -7,6 +7,7 @@ use super::domain::domain_in;
 use super::keys;
 use super::model::{Account, DeletedAccount, MailGroup, Page, ScramKeys};
 use super::records::{AccountRecord, AddressRecord, DeletedAccountRecord};
+use super::second_factor::SecondFactor;
 use super::store::{Directory, encode_bounded};
 use crate::kv::record::Record;
 use crate::kv::{KeyRange, RangeOptions, Transaction};
@@ -80,14 +81,15 @@ impl Directory {
         F: Future<Output = Result<()>> + Send,
     {
         let account = self.prepare_account(new, init_mailboxes).await?;
-        self.store_account(&account).await
+        self.store_account(&account, None).await
     }
 
-    /// Like [`Directory::create_account`], with the password and settings of the deleted account `old`. One
-    /// transaction writes them all, so the account never exists with fewer restrictions than it had.
+    /// Like [`Directory::create_account`], with the password, settings and second factor of the deleted
+    /// account `old`. One transaction writes them all, so an interruption cannot lift a restriction.
     pub(crate) async fn recreate_account<F>(
         &self,
         old: &Account,
+        factor: Option<&SecondFactor>,
         init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
     ) -> Result<Arc<Account>>
     where
@@ -106,7 +108,8 @@ impl Directory {
         account.enabled = old.enabled;
         account.keep_copy = old.keep_copy;
         account.recipients_per_day = old.recipients_per_day;
-        self.store_account(&account).await
+        account.second_factor = old.second_factor;
+        self.store_account(&account, factor).await
     }
 
     /// Checks a new account, assigns its id and creates its mailboxes. Does not write the account.
@@ -134,10 +137,13 @@ impl Directory {
     }
 
     /// Writes an account that [`Self::prepare_account`] has returned.
-    async fn store_account(&self, account: &Account) -> Result<Arc<Account>> {
+    async fn store_account(&self, account: &Account, factor: Option<&SecondFactor>) -> Result<Arc<Account>> {
         let (id, domain) = (account.id, account.domain);
         self.change(async |tx| {
             let [address, record] = insert_account(tx, account).await?;
+            if let Some(factor) = factor {
+                self.shared.put_factor(tx, id, factor)?;
+            }
             change_log::append(tx, vec![address, record, CacheKey::Members(domain)]).await
         })
         .await?;

@@ -84,6 +84,28 @@ impl Shared {
         }
     }
 
+    /// Stores an existing second factor for a new account. `Invalid` while a node runs a release that does
+    /// not support second factors.
+    pub(super) fn put_factor(
+        &self,
+        tx: &mut Transaction,
+        account: AccountId,
+        factor: &SecondFactor,
+    ) -> Result<()> {
+        check_format(tx)?;
+        let record = SecondFactorRecord {
+            secret: self.seal_secret(account, &factor.secret),
+            is_confirmed: factor.is_confirmed,
+            last_step: factor.last_step,
+            recovery_codes: factor.recovery_codes.clone(),
+            created: factor.created,
+            failures: 0,
+            last_failure: Timestamp::from_secs(0),
+        };
+        tx.set(keys::second_factor(account), encode_bounded(&record)?);
+        Ok(())
+    }
+
     fn open_factor(&self, account: AccountId, record: &SecondFactorRecord) -> Result<SecondFactor> {
         let secret = match record.secret.strip_prefix(MARK) {
             None => Secret::new(record.secret.clone()),
@@ -125,9 +147,7 @@ impl Directory {
         };
         let value = encode_bounded(&record)?;
         let write = self.shared.database.run_idempotent(async |tx| {
-            if !tx.may_write(DataFormat::SECOND_FACTOR) {
-                return Err(Error::Invalid("second factors need all nodes to run this release".into()));
-            }
+            check_format(tx)?;
             account_in(tx, account).await?;
             if let Some(stored) = stored(tx, account).await?
                 && stored.is_confirmed
@@ -204,6 +224,13 @@ impl Directory {
             Ok(if is_new { CodeResult::Accepted } else { CodeResult::Wrong })
         });
         write.await
+    }
+}
+
+fn check_format(tx: &Transaction) -> Result<()> {
+    match tx.may_write(DataFormat::SECOND_FACTOR) {
+        true => Ok(()),
+        false => Err(Error::Invalid("second factors need all nodes to run this release".into())),
     }
 }
 
