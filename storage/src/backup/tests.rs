@@ -349,6 +349,28 @@ async fn verification_names_damaged_objects() {
 }
 
 #[tokio::test]
+async fn backup_succeeds_after_damage_to_object_lists() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let damage = |name: String| {
+        std::fs::write(home.folder.path().join("backup").join(name), b"noise").expect("writes");
+    };
+    let first = home.back_up().await;
+    let list = home.target.manifest(first.at).await.expect("reads").objects;
+    let piece = home.target.table(list).await.expect("reads").chunks[0].id;
+    for name in [format!("metadata/{piece}"), format!("metadata/{list}"), "unfinished/1".to_owned()] {
+        damage(name);
+        home.back_up().await;
+        assert_eq!(home.problems(false).await, Vec::<String>::new());
+    }
+    damage(format!("backups/{}", home.back_up().await.at.as_secs()));
+    let last = home.back_up().await;
+    assert!(last.written_octets < last.object_octets, "{last:?}");
+    assert_eq!(home.problems(false).await.len(), 1, "only the manifest stays damaged");
+}
+
+#[tokio::test]
 async fn old_backups_expire_with_their_objects() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
