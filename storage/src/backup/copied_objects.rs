@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::foreign_message::is_damage;
 use super::recorded_copier::{BACKUP_TARGET, RecordedCopier};
-use super::records::{CopiedObject, Manifest};
+use super::records::CopiedObject;
+use super::sealing::BlobId;
 use super::table::{Chunker, Pair, decode_pairs};
 use super::target::{BackupTarget, TableWriter, WrittenBlobs};
-use crate::bodies::objects::{ObjectClient, ObjectName, TransferRate};
+use crate::bodies::objects::{ObjectClient, ObjectName};
 use crate::kv::Database;
 use crate::limits::{BACKUP_CONCURRENCY, BACKUP_PROGRESS_OBJECTS};
 use crate::{Error, Result};
@@ -29,19 +31,11 @@ impl CopiedObjects {
         source: Arc<ObjectClient>,
         target: &BackupTarget,
         db: Database,
-        rate: TransferRate,
+        written: &WrittenBlobs,
     ) -> Result<Self> {
+        let rate = written.rate.clone();
         let copier = RecordedCopier::new(source, target.objects.clone(), rate, (db, BACKUP_TARGET));
-        let mut recorded = HashMap::new();
-        if let Some(last) = target.times().await?.last() {
-            let Manifest { objects, .. } = target.manifest(*last).await?;
-            for chunk in target.table(objects).await?.chunks {
-                add_pairs(&mut recorded, target.pairs(chunk.id).await?)?;
-            }
-        }
-        for list in target.unfinished().await? {
-            add_pairs(&mut recorded, decode_pairs(target.read(&list).await?)?)?;
-        }
+        let recorded = read_lists(target, written).await?;
         let mut known = HashMap::new();
         for folder in &ObjectName::FOLDERS[..2] {
             let mut listed = target.objects.list(folder);
@@ -113,7 +107,7 @@ impl CopiedObjects {
         names: impl Iterator<Item = ObjectName>,
         target: &BackupTarget,
         written: &WrittenBlobs,
-    ) -> Result<(super::sealing::BlobId, u64)> {
+    ) -> Result<(BlobId, u64)> {
         let (mut table, mut octets) = (TableWriter::default(), 0);
         let copied: Vec<_> = names.filter_map(|name| Some((name, *self.known.get(&name)?))).collect();
         for part in copied.chunks(BACKUP_PROGRESS_OBJECTS) {
@@ -121,6 +115,48 @@ impl CopiedObjects {
             table.add(target, &part.iter().map(pair).collect::<Vec<_>>(), written).await?;
         }
         Ok((table.finish(target, written).await?, octets))
+    }
+}
+
+/// Reads the object lists of unfinished backups and of the last readable backup. Objects in a damaged part of
+/// a list are left out. Damaged pieces are removed from `written`, so that the new backup writes them again.
+async fn read_lists(
+    target: &BackupTarget,
+    written: &WrittenBlobs,
+) -> Result<HashMap<ObjectName, CopiedObject>> {
+    let forget = |id: BlobId| {
+        written.known.lock().remove(&id);
+    };
+    let mut recorded = HashMap::new();
+    for at in target.times().await?.into_iter().rev() {
+        let Some(manifest) = skip_damage(target.manifest(at).await)? else { continue };
+        let Some(table) = skip_damage(target.table(manifest.objects).await)? else {
+            forget(manifest.objects);
+            continue;
+        };
+        for chunk in table.chunks {
+            match skip_damage(target.pairs(chunk.id).await)? {
+                Some(pairs) => add_pairs(&mut recorded, pairs)?,
+                None => forget(chunk.id),
+            }
+        }
+        break;
+    }
+    for list in target.unfinished().await? {
+        let pairs = skip_damage(target.read(&list).await.and_then(decode_pairs))?;
+        add_pairs(&mut recorded, pairs.unwrap_or_default())?;
+    }
+    Ok(recorded)
+}
+
+/// Returns `None` if an object of the target is damaged or missing.
+fn skip_damage<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if is_damage(&error) => {
+            tracing::warn!(%error, "earlier backup is damaged, run `sterna backup verify`");
+            Ok(None)
+        }
+        read => read.map(Some),
     }
 }
 

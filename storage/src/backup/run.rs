@@ -90,8 +90,8 @@ impl BackupRun<'_> {
         target.claim(installation.cluster(), is_known).await?;
         let rate = TransferRate::new(self.octets_per_second);
         let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
-        let mut copied = CopiedObjects::load(bodies, target, db.clone(), rate.clone()).await?;
         let written = WrittenBlobs { known: target.blobs().await?.into(), rate, ..WrittenBlobs::default() };
+        let mut copied = CopiedObjects::load(bodies, target, db.clone(), &written).await?;
         let (metadata, gone) = self.copy(&mut copied, &written).await?;
         let names = metadata.inventory.objects.keys().copied().filter(|name| !gone.contains(name));
         let (objects, object_octets) = copied.write_list(names, target, &written).await?;
