@@ -91,7 +91,9 @@ impl Network {
             let is_of_place = one.to == place || processes.get(&one.from) == Some(&place);
             if is_of_place {
                 // Either end may be closed already.
-                let _ = one.ends.iter().try_for_each(|end| end.shutdown(Shutdown::Both));
+                for end in &one.ends {
+                    let _ = end.shutdown(Shutdown::Both);
+                }
             }
             !is_of_place
         });

@@ -29,7 +29,7 @@ fn many_small_networks_do_not_close_port() {
     let (mut crowd, mut served) = (Vec::new(), 0);
     for number in 0..600 {
         let (wire, is_served) =
-            connect(&format!("2001:db8:{:x}:{:x}::1", number % 2, number / 2 % 300 * 256));
+            connect(&format!("2001:db8:{:x}:{:x}::1", number % 2, number / 2 % 256 * 256));
         served += usize::from(is_served);
         crowd.push(wire);
     }
