@@ -153,8 +153,8 @@ impl LineClient {
     /// Reads the next line, which must begin with `start`.
     #[track_caller]
     pub fn expect(&mut self, start: &str) -> String {
-        let line = self.line().unwrap_or_else(|| panic!("closed instead of {start:?}"));
-        assert!(line.starts_with(start), "{line:?} instead of {start:?}");
+        let line = self.line().unwrap_or_else(|| panic!("connection closed while waiting for {start:?}"));
+        assert!(line.starts_with(start), "expected a line that begins with {start:?}, got {line:?}");
         line
     }
 
@@ -163,7 +163,9 @@ impl LineClient {
     pub fn expect_after(&mut self, start: &str) -> Vec<String> {
         let mut lines = Vec::new();
         loop {
-            let line = self.line().unwrap_or_else(|| panic!("closed instead of {start:?} after {lines:?}"));
+            let line = self
+                .line()
+                .unwrap_or_else(|| panic!("connection closed while waiting for {start:?} after {lines:?}"));
             lines.push(line);
             if lines.last().is_some_and(|line| line.starts_with(start)) {
                 return lines;

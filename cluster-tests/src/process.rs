@@ -42,6 +42,7 @@ impl Process {
 pub fn raise_descriptors() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {
-        setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
+        setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+            .expect("the limit of open files can be raised to the hard limit");
     }
 }

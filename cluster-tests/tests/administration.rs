@@ -148,7 +148,8 @@ fn changes_and_refused_logins_are_logged() {
 fn server_writes_no_core_dumps() {
     // Raise the limit, as on a system that allows core dumps.
     let maximum = getrlimit(Resource::Core).maximum;
-    setrlimit(Resource::Core, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
+    setrlimit(Resource::Core, Rlimit { current: maximum, maximum })
+        .expect("the core file size limit can be raised to the hard limit");
     let server = TestServer::start(&[]);
     let limits = fs::read_to_string(format!("/proc/{}/limits", server.pid())).expect("a running server");
     let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).expect("a limit");

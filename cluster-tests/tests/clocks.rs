@@ -51,8 +51,12 @@ fn queue_survives_wall_clock_jumps() {
     let mut server = TestServer::start_with(&["ann", "bob"], &options(&names, port, &clock, ""));
     mail::submit(&server, "ann", &["friend@later.test"], "Subject: later\r\n\r\nHello.\r\n");
     is_tried_on(&server, "with a correct clock");
-    for (leap, when) in [(LEAP, "six days ahead"), (0, "right again"), (-LEAP, "six days back"), (0, "right")]
-    {
+    for (leap, when) in [
+        (LEAP, "six days ahead"),
+        (0, "after the forward jump is corrected"),
+        (-LEAP, "six days back"),
+        (0, "after the backward jump is corrected"),
+    ] {
         clock.set(leap);
         is_tried_on(&server, when);
         mail::deliver(&server, "bob", when);

@@ -69,7 +69,11 @@ fn account_import_reports_errors_by_line() {
     assert!(ann.contains("\"name\": \"\""), "{ann}");
     // An imported account receives mail, and its user can read it.
     mail::deliver(&server, "many699", "to one of many");
-    assert_eq!(mail::wait_for_messages(&server, "many699", 1).len(), 1, "{PASSWORD} logs in");
+    assert_eq!(
+        mail::wait_for_messages(&server, "many699", 1).len(),
+        1,
+        "the imported account must log in with {PASSWORD} and have exactly one message"
+    );
 
     let right: String = file.lines().take(MANY).fold(String::new(), |all, line| all + line + "\n");
     let again = import(&["-", "--json"], right.as_bytes()).succeeded();

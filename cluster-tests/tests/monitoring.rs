@@ -61,7 +61,10 @@ fn mx_port_is_closed_without_quorum() {
     second.kill();
     third.kill();
     wait_for("a node without a quorum to become not ready", || obstacle(first));
-    assert!(is_open(first, Service::Mx), "senders get a temporary error for a while");
+    assert!(
+        is_open(first, Service::Mx),
+        "port 25 must stay open at first, so that senders get a temporary error"
+    );
     wait_within(2 * TIMEOUT, "port 25 to close", || (!is_open(first, Service::Mx)).then_some(()));
     assert!(is_open(first, Service::Submission) && is_open(first, Service::Imap));
     second.launch();

@@ -159,6 +159,6 @@ fn interrupted_promotion_succeeds_when_repeated() {
     let points = spread(points, actions, setting("STERNA_PROMOTION_CUT_AT"));
     let count = points.len();
     let cut = points.into_iter().filter(|at| promotion.interrupt(*at, &before)).count();
-    print_uncaptured(&format!("{count} of {actions} actions, {cut} interrupted"));
+    print_uncaptured(&format!("tried {count} of {actions} interruption points, {cut} runs were interrupted"));
     assert!(cut > 0, "nothing was interrupted");
 }

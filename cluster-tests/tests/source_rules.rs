@@ -50,7 +50,7 @@ pub(super) fn offenders(found: impl Iterator<Item = String>) {
 #[test]
 fn source_files_begin_with_module_documentation() {
     let silent = sources(&PACKAGES).into_iter().filter(|(_, text)| !text.starts_with("//!"));
-    offenders(silent.map(|(path, _)| format!("{path}: does not open with //!")));
+    offenders(silent.map(|(path, _)| format!("{path}: does not begin with module documentation (//!)")));
 }
 
 #[test]

@@ -375,7 +375,7 @@ async fn temporary_failure_keeps_mail_queued() {
     let tried = async || {
         let listed = house.queue.list(None, 10).await.expect("read");
         let entry = &listed[0].entry;
-        let envelope = Envelope::decode(&entry.payload).expect("ours");
+        let envelope = Envelope::decode(&entry.payload).expect("a valid envelope");
         envelope.recipients[0].attempts == 1 && entry.due > Timestamp::now() && !listed[0].claimed
     };
     until(tried).await;
@@ -428,7 +428,7 @@ async fn queued_mail_for_new_local_domain_is_delivered() {
     house.send("carl@moved.test", "waits").await;
     let was_tried = async |times: u32| {
         let listed = house.queue.list(None, 10).await.expect("read");
-        let envelope = Envelope::decode(&listed[0].entry.payload).expect("ours");
+        let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         envelope.recipients[0].attempts == times && !listed[0].claimed
     };
     let try_now = async || {
@@ -510,7 +510,7 @@ async fn delivery_results_are_stored_before_report_is_sent() {
     house.put(house.envelope(to), &staged).await;
     let is_written = async || {
         let listed = house.queue.list(None, 10).await.expect("read");
-        let envelope = Envelope::decode(&listed[0].entry.payload).expect("ours");
+        let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         let recipient = &envelope.recipients[0];
         listed[0].claimed && recipient.is_final() && !recipient.reported
     };
@@ -565,7 +565,13 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
             "." => {
                 // Reserve the whole memory budget, so that the delivery report has to wait for memory.
                 let all = house.budget.max_reservation_octets();
-                held = Some(house.budget.reserve(all, TIMEOUT).await.expect("the message is sent"));
+                held = Some(
+                    house
+                        .budget
+                        .reserve(all, TIMEOUT)
+                        .await
+                        .expect("the worker frees its memory after sending the message"),
+                );
                 "250 taken\r\n"
             }
             _ if is_text => continue,
@@ -580,7 +586,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     }
     let is_stored = async || {
         let listed = house.queue.list(None, 1).await.expect("read");
-        let envelope = Envelope::decode(&listed[0].entry.payload).expect("ours");
+        let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         listed[0].claimed && envelope.recipients.iter().all(Recipient::is_final)
     };
     // This timeout expires before the report gives up waiting for memory.

@@ -107,7 +107,7 @@ async fn main() {
     let mail = (messages / tasks * tasks * octets) as f64;
     let rate = (messages / tasks * tasks) as f64 / took.as_secs_f64();
     println!("{messages} messages of {octets} octets, {tasks} tasks: {rate:.0}/s");
-    println!("{:<20} {:>10} {:>22}", "thread", "MB written", "for each octet of mail");
+    println!("{:<20} {:>10} {:>22}", "thread", "MB written", "octets per mail octet");
     let all = (all_written() - all_before) as f64;
     let mut ended = all;
     let row = |thread: &str, octets: f64| {

@@ -16,7 +16,7 @@ cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating (default: all three)
   --seconds S     duration of each run that is limited by time (default 4)
-  --accounts N    accounts in the group directory (default 1000000)
+  --accounts N    number of accounts for --rows directory (default 1000000)
   --quick         one short run with little data: tests the benchmark itself, not the speed
   --folder PATH   folder for all data, on the disk to measure (default: the system's temporary folder)
   --report PATH   file for the machine-readable report (default: target/bench/peers.json)

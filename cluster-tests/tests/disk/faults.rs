@@ -156,7 +156,7 @@ fn befall(kind: &Kind, work: Work) {
     });
     let failures = failures.into_inner().expect("not poisoned");
     let (came, seconds) = (came.into_inner(), begun.elapsed().as_secs());
-    let said = format!("{test}: {faults} of {count} actions, {came} failed, {seconds} s");
+    let said = format!("{test}: tried {faults} of {count} fault points, {came} faults occurred, {seconds} s");
     print_uncaptured(&said);
     assert!(failures.is_empty(), "{said}; {} trials failed:\n{}", failures.len(), failures.join("\n"));
     assert!(came > 0, "{said}");

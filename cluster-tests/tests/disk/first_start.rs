@@ -97,6 +97,8 @@ fn interrupted_first_start_succeeds_when_repeated() {
     let points =
         spread(setting("STERNA_START_CUTS").unwrap_or(CUTS), actions, setting("STERNA_START_CUT_AT"));
     let (count, cut) = (points.len(), points.into_iter().filter(|at| server.start_twice(*at)).count());
-    print_uncaptured(&format!("{count} of {actions} actions, {cut} cut"));
+    print_uncaptured(&format!(
+        "tried {count} of {actions} interruption points, {cut} starts were interrupted"
+    ));
     assert!(cut > 0, "no start was interrupted");
 }

@@ -489,7 +489,11 @@ mod tests {
             run(&mut throttle, attempt, outcome, now + minutes * MINUTE).failures
         };
         for outcome in [Verification::Evicted, Verification::Evicted, Verification::Right] {
-            assert_eq!(failures(attempt(1, 1, 0), outcome, 0), 0, "an owner repeats one password");
+            assert_eq!(
+                failures(attempt(1, 1, 0), outcome, 0),
+                0,
+                "repeating the same password does not worsen the rank"
+            );
         }
         assert_eq!(failures(attempt(2, 1, 0), Verification::Unchecked, 0), 0);
         assert_eq!(failures(attempt(3, 1, 0), Verification::Wrong, 0), 0);

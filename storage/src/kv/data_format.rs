@@ -146,6 +146,6 @@ mod tests {
         common.set_running([DataFormat::stated(Some(&9)), NEW]);
         assert!(common.includes(NEW));
         common.set_running([]);
-        assert!(!common.includes(NEW), "this process has no heartbeat, so others may miss it");
+        assert!(!common.includes(NEW), "without any heartbeat, only the first format is allowed");
     }
 }

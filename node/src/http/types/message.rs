@@ -162,7 +162,7 @@ mod tests {
         let id = ImportIdView(ImportId([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 255]));
         let text = serde_json::to_string(&id).expect("encodes");
         assert_eq!(text, "\"000102030405060708090a0b0c0d0eff\"");
-        assert_eq!(serde_json::from_str::<ImportIdView>(&text).expect("own text"), id);
+        assert_eq!(serde_json::from_str::<ImportIdView>(&text).expect("a serialized id can be parsed"), id);
         for bad in ["\"\"", "\"+00102030405060708090a0b0c0d0eff\"", "\"00\"", "7"] {
             assert!(serde_json::from_str::<ImportIdView>(bad).is_err(), "{bad}");
         }

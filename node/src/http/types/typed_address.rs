@@ -109,7 +109,10 @@ mod tests {
     fn lists_and_prefixes_are_no_addresses() {
         let parse = |text: &str| text.parse::<TypedAddress>();
         for plain in ["ann@a.example", "o'neil+x@a.example", "a23.@a.example", "d\u{f6}rte@a.example"] {
-            assert_eq!(parse(plain).expect("an address").local_part(), plain.split_once('@').expect("two").0);
+            assert_eq!(
+                parse(plain).expect("an address").local_part(),
+                plain.split_once('@').expect("the address contains an @").0
+            );
         }
         let quoted = parse("\"a, b\"@a.example").expect("an address");
         assert_eq!((quoted.local_part(), &*quoted.to_string()), ("a, b", "\"a, b\"@a.example"));

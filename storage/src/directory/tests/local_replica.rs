@@ -34,7 +34,7 @@ impl ReplicaFixture {
         let silent = is_silent.clone();
         let severed =
             InterceptedEngine::with_sync_hook(engine, move |_| match silent.load(Ordering::SeqCst) {
-                true => Err(Error::Unavailable("nobody answers".into())),
+                true => Err(Error::Unavailable("database unreachable".into())),
                 false => Ok(()),
             });
         let config = DirectoryConfig { stale_login_limit: TRUSTED };

@@ -30,7 +30,8 @@ pub(super) async fn are_states_that_were(database: Database) {
         let newest = begun.load(Ordering::SeqCst);
         assert!(
             last <= together && together <= then && then <= newest,
-            "{last}, {together}, {then}, {newest}"
+            "changes out of order: previous read {last}, range read {together}, next read {then}, last begun \
+             {newest}"
         );
         last = then;
         tokio::task::yield_now().await;
