@@ -18,7 +18,7 @@ const MANUAL: &str = include_str!("../../docs/import.md");
 /// import must reject.
 const SCHEMAS: [(&str, &[&str]); 4] = [
     ("PostfixAdmin", &["password_hash", "absence note", "a catch-all"]),
-    ("iRedMail", &["a catch-all", "list@iredmail.test leads to itself"]),
+    ("iRedMail", &["a catch-all", "list@iredmail.test lists itself as a target"]),
     ("mailcow", &["null@localhost is left out"]),
     ("ISPmail", &[]),
 ];

@@ -63,7 +63,10 @@ fn haproxy_passes_client_addresses_to_limits_and_log() {
     // A health check that only opens a connection.
     drop(LineClient::connect_from(haproxy::ADDRESS, port(Service::Mx)));
     wait_for("the end of the check", || {
-        server.log().contains("load balancer closed a connection without sending anything").then_some(())
+        server
+            .log()
+            .contains("load balancer closed a connection before sending a complete PROXY header")
+            .then_some(())
     });
     assert_eq!(warnings(&server), [""; 0]);
 }
@@ -97,7 +100,7 @@ fn balancers_without_header_are_reported() {
     }
     let warnings = warnings(&server);
     assert!(
-        matches!(&warnings[..], [one] if one.contains("connection without PROXY header closed")
+        matches!(&warnings[..], [one] if one.contains("closed a connection without a valid PROXY header")
             && one.contains("balancer=127.0.0.50:") && one.contains("timed out after 5s")),
         "{warnings:#?}"
     );

@@ -49,7 +49,8 @@ impl MailHostSource {
             }
         }
         if hosts.primary.is_empty() {
-            let text = "no host name is known for the primary region: run this on one of its nodes";
+            let text =
+                "no host name is known for the primary region: run this command on a node in that region";
             return Err(Error::Invalid(text.into()));
         }
         Ok(hosts)

@@ -168,9 +168,9 @@ impl Blocklist {
         }
         match (before.is_working, is_working) {
             (true, false) => {
-                tracing::warn!(zone, reason, "block list is switched off: its answers are wrong")
+                tracing::warn!(zone, reason, "DNS list disabled: invalid answer or failed test lookup")
             }
-            (false, true) => tracing::info!(zone, "block list works again"),
+            (false, true) => tracing::info!(zone, "DNS list enabled again"),
             _ => {}
         }
     }

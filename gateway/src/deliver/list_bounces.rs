@@ -9,7 +9,9 @@ use super::envelope::{Envelope, RecipientState};
 pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address) {
     let list_address = &list.address;
     match directory.record_member_bounce(list, member).await {
-        Ok(true) => tracing::info!(list = %list_address, %member, "member suspended, its mail fails"),
+        Ok(true) => {
+            tracing::info!(list = %list_address, %member, "list member suspended because mail to it bounces")
+        }
         Ok(false) => {}
         Err(error) => tracing::warn!(list = %list_address, %member, %error, "cannot count a bounce"),
     }

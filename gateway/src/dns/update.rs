@@ -120,7 +120,8 @@ impl DnsUpdater {
         if code != ResponseCode::NoError {
             return Err(self.refused(format!("an update of {name}"), code));
         }
-        let mut verifier = verifier.ok_or_else(|| invalid("no verifier".into()))?;
+        let mut verifier =
+            verifier.ok_or_else(|| invalid("cannot verify the TSIG signature of the response".into()))?;
         verifier.verify(&octets).map_err(|error| invalid(error.to_string()))?;
         Ok(())
     }

@@ -129,7 +129,7 @@ impl Filter {
                 let (filter, id) = (self.protocol.name(), request.id);
                 tracing::warn!(filter, id, %error, "message not scanned");
                 if self.breaker.failed(Instant::now()) {
-                    tracing::warn!(filter, "filter is not available, mail no longer waits for it");
+                    tracing::warn!(filter, "filter unavailable, circuit breaker open");
                 }
                 None
             }

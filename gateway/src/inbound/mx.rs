@@ -282,7 +282,7 @@ impl MxPolicy {
         };
         let is_counted = self.role == Role::Mx && self.mx.judge.applies_to(client);
         if is_counted && self.mx.probing.record(client, is_unknown) {
-            tracing::warn!(%client, "too many unknown recipients, client must wait");
+            tracing::warn!(%client, "too many unknown recipients, deferring this client's recipients");
         }
     }
 

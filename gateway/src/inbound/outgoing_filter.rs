@@ -72,7 +72,10 @@ impl OutgoingFilter {
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {
-            tracing::error!(account = %login, "account sends spam: it cannot send for now, and its mail is held");
+            tracing::error!(
+                account = %login,
+                "account blocked from sending because of spam, queued mail put on hold"
+            );
             metrics::account_suspended();
             deliverer.drain().spawn(hold_mail_of(deliverer.clone(), account.id));
         }

@@ -102,7 +102,10 @@ impl PendingMessage {
         peer: &Peer,
     ) -> Result<QueueId, Reply> {
         if self.incoming.transaction.parameters.requires_tls && !acceptor.keeps_required_tls() {
-            tracing::info!(id = %self.id, "message with REQUIRETLS deferred until all nodes run this release");
+            tracing::info!(
+                id = %self.id,
+                "message deferred: not all nodes support REQUIRETLS yet, finish the upgrade"
+            );
             return Err(storage_reply::TRY_AGAIN);
         }
         let (id, submitter, sent_as) = (self.id, self.submitter, self.sent_as.clone());

@@ -109,7 +109,7 @@ impl IdentityProvider {
         }
         let header = jsonwebtoken::decode_header(token.expose()).map_err(invalid)?;
         if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
-            return Err(invalid("signed with a shared secret"));
+            return Err(invalid("tokens signed with a shared secret (HS256, HS384, HS512) are not accepted"));
         }
         let key = self.key(header.kid.as_deref()).await?;
         let mut validation = Validation::new(header.alg);

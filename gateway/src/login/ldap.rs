@@ -154,7 +154,10 @@ impl LdapDirectory {
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();
     match hashes.is_empty() {
-        true => Err(format!("{} has no {attribute} that search_login may read", entry.dn)),
+        true => Err(format!(
+            "{} has no attribute {attribute}, or search_login lacks permission to read it",
+            entry.dn
+        )),
         false => Ok(LdapAnswer::Hashes(hashes)),
     }
 }

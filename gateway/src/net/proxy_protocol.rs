@@ -65,15 +65,18 @@ impl ProxyProtocol {
         match reading.await.unwrap_or(Err(HeaderFailure::Timeout)) {
             Ok(header) => Some(header.client.unwrap_or(balancer)),
             Err(HeaderFailure::Closed) => {
-                tracing::debug!(%balancer, "load balancer closed a connection without sending anything");
+                tracing::debug!(
+                    %balancer,
+                    "load balancer closed a connection before sending a complete PROXY header"
+                );
                 None
             }
             Err(reason) => {
                 if let Some(suppressed) = self.warnings.allow(Instant::now()) {
                     tracing::warn!(
                         %balancer, %reason, suppressed,
-                        "connection without PROXY header closed: enable the header on the load balancer, or \
-                         remove its address from proxy_protocol.networks"
+                        "closed a connection without a valid PROXY header: enable the header on the load \
+                         balancer, or remove its address from proxy_protocol.networks"
                     );
                 }
                 None

@@ -61,10 +61,16 @@ impl Connector {
                 self.hosts.record_failure(address, Instant::now());
             }
             Err(error @ (ConnectionError::Tls(_) | ConnectionError::Dialogue(ClientError::NoTls))) => {
-                tracing::warn!(host, %address, %error, "TLS failed where it is required or has worked, mail waits");
+                tracing::warn!(
+                    host, %address, %error,
+                    "TLS failed, mail deferred: TLS is required, or has recently worked with this host"
+                );
             }
             Err(ConnectionError::Source(source, error)) => {
-                tracing::warn!(%source, %error, "cannot use the source address of a route, its mail waits");
+                tracing::warn!(
+                    %source, %error,
+                    "cannot bind to the route's source address, mail on this route deferred"
+                );
             }
             Err(_) => {}
         }

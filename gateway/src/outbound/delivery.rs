@@ -296,7 +296,10 @@ impl<'r> DestinationAttempt<'r> {
                 ))
             }
             RecipientReply::Refused(reply) if self.rule.config.relay.is_some() && requires_login(reply) => {
-                tracing::warn!(host = label, %reply, "the relay host asks for a login, its mail waits");
+                tracing::warn!(
+                    host = label, %reply,
+                    "relay host requires a login, mail deferred: check login and password_file of the route"
+                );
                 let failure = RecipientFailure::from_reply(reply, label).into_temporary();
                 RecipientResult::Refused(failure)
             }

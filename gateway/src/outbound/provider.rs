@@ -158,7 +158,10 @@ impl ProviderPermit<'_> {
             provider.paused_until = now + pause;
             provider.reply = crate::deliver::reply_excerpt(reply);
             let (seconds, connections) = (pause.as_secs(), provider.allowed);
-            tracing::warn!(provider = self.name, %reply, seconds, connections, "provider wants less mail, pausing");
+            tracing::warn!(
+                provider = self.name, %reply, seconds, connections,
+                "rate limited by provider, pausing deliveries"
+            );
         }
         Some(request)
     }

@@ -60,9 +60,9 @@ impl Worker {
             && envelope.reopen_unreported()
         {
             match envelope.is_junk(envelope.body_domain) {
-                true => tracing::info!(%id, "junk is not passed on, holding it"),
+                true => tracing::info!(%id, "junk not forwarded, message put on hold"),
                 false => {
-                    tracing::error!(%id, "cannot deliver a message whose sender gets no report, holding it")
+                    tracing::error!(%id, "delivery failed and the DSN is suppressed, message put on hold")
                 }
             }
             return self.hold(&claim, &envelope.payload()).await;

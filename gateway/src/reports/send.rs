@@ -122,7 +122,7 @@ impl ReportSender {
         };
         let signing = domain.filter(|domain| !domain.dkim.is_empty());
         if signing.is_none() {
-            tracing::warn!("no reports to other domains: the default domain has no DKIM key");
+            tracing::warn!("cannot send reports to other domains: set a default domain that has a DKIM key");
         }
         Ok(signing)
     }

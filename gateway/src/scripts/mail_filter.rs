@@ -279,7 +279,10 @@ fn add_filing(envelope: &mut Envelope, filing: Filing) {
     };
     let used: usize = envelope.filings.iter().map(octets).sum();
     if used + octets(&filing) > FILING_OCTETS {
-        tracing::warn!(account = %filing.account, "too many results of mail filter scripts, filing into INBOX");
+        tracing::warn!(
+            account = %filing.account,
+            "mail filter results exceed the envelope size limit, delivering without them"
+        );
     } else if !is_usual {
         envelope.filings.push(filing);
     }

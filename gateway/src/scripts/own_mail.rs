@@ -230,7 +230,7 @@ impl MailFilter {
             written: received.at,
         };
         if let Some(id) = mail.queue(&self.deliverer, &self.directory).await? {
-            tracing::info!(%id, account = %received.account.address, "automatic message");
+            tracing::info!(%id, account = %received.account.address, "automatic message queued");
         }
         Ok(())
     }

@@ -19,7 +19,9 @@ impl Trace {
         };
         tokio::select! {
             () = store_until(&inner, &stop) => {}
-            () = too_late => tracing::warn!("last steps of the message trace not stored"),
+            () = too_late => tracing::warn!(
+                "cannot store the message trace before the shutdown timeout, steps lost"
+            ),
         }
     }
 }

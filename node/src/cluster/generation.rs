@@ -82,7 +82,10 @@ impl Generation {
             // this bucket.
             Ok(None) => {}
             Err(error) => {
-                tracing::warn!(%error, "bucket unavailable: whether the data folder is an old copy is checked later");
+                tracing::warn!(
+                    %error,
+                    "bucket unavailable, will check later whether the data folder is an old copy"
+                );
                 introduction.await;
                 if let Some(remembered) = self.stated.remembered() {
                     self.compare(remembered).await?;

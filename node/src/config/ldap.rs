@@ -116,7 +116,10 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
                 }
             }
         }
-        (Some(_), ..) => Err("user and the settings for a search are both set: keep one of them".into()),
+        (Some(_), ..) => {
+            Err("the setting user cannot be combined with the search_* settings: remove one or the other"
+                .into())
+        }
         (None, Some(base), Some(filter)) => {
             if !names_user(filter) || !filter.starts_with('(') || !filter.ends_with(')') {
                 return Err(

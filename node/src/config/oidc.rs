@@ -69,8 +69,8 @@ impl TryFrom<OidcTable> for OidcSection {
         }
         if audience.is_empty() {
             return Err(
-                "audience is empty: name the clients whose tokens are accepted; otherwise any program of the \
-                        organisation could log in"
+                "audience is empty: list the OAuth clients that may log in; otherwise a token issued to any \
+                 client of this provider would be accepted"
                     .into(),
             );
         }

@@ -166,7 +166,9 @@ fn relay(table: &RouteTable) -> Result<Option<RelayConfig>, String> {
     let (host, port_of_host) = split_port(host)?;
     let port = match (port_of_host, table.port) {
         (Some(one), Some(other)) if one != other => {
-            return Err(format!("host names port {one}, and port is {other}: keep one of them"));
+            return Err(format!(
+                "host includes port {one}, but the setting port is {other}: remove one of them"
+            ));
         }
         (one, other) => one.or(other),
     };

@@ -89,7 +89,10 @@ fn check_query(query: &str) -> Result<(), &'static str> {
     }
     let mut quoted = query.split('\'').skip(1).step_by(2);
     match quoted.any(|text| names_user(text) || text.contains("{domain}")) {
-        true => Err("query has a placeholder in quotes: it is a parameter, as in username = {address}"),
+        true => Err(
+            "query has a placeholder in quotes: placeholders are bound as parameters, so remove the quotes, \
+             as in username = {address}",
+        ),
         false => Ok(()),
     }
 }

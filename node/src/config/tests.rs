@@ -205,7 +205,10 @@ fn contradicting_route_settings_are_refused() {
         (of_host("tls = \"yes\""), "unknown variant `yes`"),
         (of_host("authority = \"ca.pem\""), "set tls = \"required\""),
         (format!("{login}tls = \"opportunistic\""), "could get the password"),
-        ("host = \"[smtp.example.net]:587\"\nport = 25".to_owned(), "host names port 587, and port is 25"),
+        (
+            "host = \"[smtp.example.net]:587\"\nport = 25".to_owned(),
+            "host includes port 587, but the setting port is 25",
+        ),
         ("host = \"smtp:[smtp.example.net]:587\"".to_owned(), "write its name or IP address"),
         ("host = \"[smtp.example.net]:submission\"".to_owned(), "port as a number"),
         ("host = \"smtps://smtp.example.net\"".to_owned(), "write its name or IP address"),

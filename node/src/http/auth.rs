@@ -92,7 +92,11 @@ pub(super) async fn identify(
         }
         return match api_token::find(&admin, given).await {
             Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
-            Ok(None) => refuse(&request, "the admin token is wrong, or the token of an account has expired"),
+            Ok(None) => refuse(
+                &request,
+                "the token is wrong, expired or revoked, its account is disabled, or this port does not \
+                 accept the admin token",
+            ),
             Err(error) => error.into_response(),
         };
     }

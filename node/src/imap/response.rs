@@ -129,7 +129,7 @@ pub fn response_for(error: &Error) -> StatusResponse {
             StatusResponse::no("CORRUPTION", "The server's data is damaged; the administrator has been told")
         }
         _ if error.is_temporary() => {
-            tracing::warn!(%error, "IMAP command failed for now, the client can retry");
+            tracing::warn!(%error, "IMAP command failed with a temporary error, the client can retry");
             StatusResponse::no("UNAVAILABLE", "Not possible at the moment; try again later")
         }
         _ => {

@@ -83,7 +83,10 @@ impl Watcher {
                 Ok(None) => {}
                 Err(Error::NotFound(_)) => return None,
                 Err(error) => {
-                    tracing::debug!(%error, account = %self.account.id, "cannot read states, will retry")
+                    tracing::debug!(
+                        %error, account = %self.account.id,
+                        "cannot read the account's JMAP states for an event stream, will retry"
+                    )
                 }
             }
             let ping_at = self.options.ping.map(|interval| self.last_event + interval);

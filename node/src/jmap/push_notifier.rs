@@ -111,7 +111,7 @@ impl Notifier {
         let MaybeStale { found: account, is_current } =
             context.directory.account_of_enabled_domain(id).await?;
         if !is_current {
-            return Err(Error::Unavailable("the directory".into()));
+            return Err(Error::Unavailable("the directory returned a possibly stale account".into()));
         }
         let (now, mut live) = (Timestamp::now(), Vec::new());
         for one in all {

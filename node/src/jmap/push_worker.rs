@@ -56,7 +56,9 @@ impl PushWorker {
         loop {
             // A node that cannot renew the lease stops sending before another node takes over the lease.
             let renewed = timeout(RENEW_INTERVAL, self.renew()).await;
-            match renewed.unwrap_or_else(|_| Err(Error::Unavailable("the lease for push".into()))) {
+            match renewed
+                .unwrap_or_else(|_| Err(Error::Unavailable("renewal of the push lease timed out".into())))
+            {
                 Ok(watch) => {
                     if !matches!(timeout(RENEW_INTERVAL, watch).await, Ok(Err(_))) {
                         sleep(limits::JMAP_PUSH_DELAY).await;
@@ -81,7 +83,10 @@ impl PushWorker {
         } else if self.revision != revision {
             let accounts = all_accounts(&store).await?;
             if self.revision.is_none() {
-                tracing::info!(accounts = accounts.len(), "this node sends the push messages");
+                tracing::info!(
+                    accounts = accounts.len(),
+                    "push lease acquired, this node now sends all push messages"
+                );
             }
             self.notifiers.retain(|account, _| accounts.contains(account));
             for account in accounts {

@@ -227,7 +227,8 @@ impl MigrationRun<'_> {
         // The totals may differ during a pre-copy, because running servers add and delete objects.
         if !self.journey.precopy && there != here {
             bail!(
-                "the old location has {} objects of {} octets, the new one {} of {}: run this again",
+                "the old location has {} objects ({} octets), but the new location has {} objects \
+                 ({} octets): run this command again",
                 there.objects,
                 there.octets,
                 here.objects,

@@ -206,7 +206,10 @@ async fn trim_results(database: Database) {
     loop {
         let trim = async { database.delete_expired_results(database.now().await?).await };
         if let Err(error) = trim.await {
-            tracing::warn!(%error, "cannot trim the holding store, retrying later");
+            tracing::warn!(
+                %error,
+                "cannot delete expired operation results from the holding store, retrying later"
+            );
         }
         tokio::time::sleep(limits::OPERATIONS_TRIM_INTERVAL).await;
     }

@@ -62,7 +62,8 @@ async fn emptied(mx: &BackupMx) -> bool {
                 if held.refused > 0 {
                     tracing::error!(
                         messages = held.refused,
-                        "some held messages cannot be delivered, since their domains are deleted; they stay in the data folder"
+                        "held messages for deleted domains cannot be delivered, keeping them in the data \
+                         folder"
                     );
                 }
                 return held.refused == 0;

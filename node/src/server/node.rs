@@ -128,7 +128,10 @@ impl Node {
         };
         self.runtime.health.shutting_down();
         if outcome.is_ok() && !self.closing_delay.is_zero() {
-            tracing::info!(delay_s = self.closing_delay.as_secs(), "not ready any more, shutting down later");
+            tracing::info!(
+                delay_s = self.closing_delay.as_secs(),
+                "node marked not ready, shutdown begins after the closing delay"
+            );
             // A second signal cuts the delay short.
             let _ = tokio::time::timeout(self.closing_delay, self.signals.end.recv()).await;
         }

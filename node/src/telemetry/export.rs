@@ -102,7 +102,7 @@ impl HttpClient for Collector {
             (true, Some(error)) => {
                 tracing::warn!(%error, "cannot send traces to the OpenTelemetry collector, dropping them")
             }
-            (false, None) => tracing::info!("the OpenTelemetry collector takes traces again"),
+            (false, None) => tracing::info!("OpenTelemetry collector available again, sending traces"),
             _ => {}
         }
         answer

@@ -29,7 +29,10 @@ impl Inventory {
                 Ok(None) => {}
                 // The corrupt record is still copied to the backup, unchanged.
                 Err(error) => {
-                    tracing::error!(key = %key.escape_ascii(), %error, "corrupt record in a backup")
+                    tracing::error!(
+                        key = %key.escape_ascii(), %error,
+                        "corrupt metadata record found during a backup, copied unchanged"
+                    )
                 }
             },
         }

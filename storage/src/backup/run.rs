@@ -83,7 +83,7 @@ impl BackupRun<'_> {
     pub async fn run(&self) -> Result<BackupSummary> {
         let (db, target) = (&self.source.databases.mail, self.target);
         let Some(installation) = identity(db).await? else {
-            return Err(Error::Invalid("this installation is empty".into()));
+            return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
         let state = BackupState::load(db).await?;
         let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();

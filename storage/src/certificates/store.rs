@@ -58,7 +58,10 @@ impl CertificateStore {
             let CertificateRecord { names, chain, sealed_key, expires } = CertificateRecord::decode(&value)?;
             match sealed::open(&self.cluster_key, KEY_CONTEXT, &sealed_key) {
                 Some(key) => certificates.push(IssuedCertificate { names, chain, key, expires }),
-                None => tracing::warn!(?names, "certificate ignored: its key needs another cluster key"),
+                None => tracing::warn!(
+                    ?names,
+                    "certificate ignored: its private key cannot be decrypted with this cluster key"
+                ),
             }
         }
         Ok((certificates, changed))

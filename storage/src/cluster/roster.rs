@@ -146,7 +146,8 @@ impl Roster {
             if kept >= limits::CLUSTER_TOKENS {
                 return Err(Error::TooLarge(
                     format!(
-                        "{kept} unused join tokens, no more allowed: run `sterna cluster token --withdraw`"
+                        "limit of {kept} valid join tokens reached: revoke them with \
+                         `sterna cluster token --withdraw`"
                     )
                     .into(),
                 ));

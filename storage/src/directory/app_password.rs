@@ -119,8 +119,11 @@ impl From<AppPasswordRecord> for AppPassword {
 
 /// Fails unless the name of an app password or token is suitable for display.
 pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
-    if name.is_empty() || name.len() > limits::ACCOUNT_NAME_OCTETS || name.chars().any(char::is_control) {
-        return Err(Error::Invalid(format!("{owner} needs a name without control characters").into()));
+    let most = limits::ACCOUNT_NAME_OCTETS;
+    if name.is_empty() || name.len() > most || name.chars().any(char::is_control) {
+        return Err(Error::Invalid(
+            format!("{owner} needs a name of 1 to {most} octets, without control characters").into(),
+        ));
     }
     Ok(())
 }

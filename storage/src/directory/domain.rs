@@ -295,7 +295,13 @@ fn check(domain: &Domain) -> Result<()> {
     if let Some(DomainRelay { host, port, .. }) = &domain.relay {
         let is_host = host.parse::<DomainName>().is_ok() || host.parse::<IpAddr>().is_ok();
         if !is_host || *port == 0 {
-            return Err(Error::Invalid(format!("{host:?}, port {port}: not a server to relay to").into()));
+            return Err(Error::Invalid(
+                format!(
+                    "relay server {host:?}, port {port}: use a domain name or IP address, and a port other \
+                     than 0"
+                )
+                .into(),
+            ));
         }
     }
     if domain.rules.len() > limits::MAIL_RULES {
@@ -315,7 +321,9 @@ fn check(domain: &Domain) -> Result<()> {
     // A selector consists of sub-domain labels (RFC 6376 §3.1). Any other selector could not be published in
     // DNS.
     match selectors.iter().find(|selector| selector.parse::<DomainName>().is_err()) {
-        Some(selector) => Err(Error::Invalid(format!("DKIM selector {selector:?}").into())),
+        Some(selector) => Err(Error::Invalid(
+            format!("DKIM selector {selector:?}: must consist of valid DNS labels").into(),
+        )),
         None => Ok(()),
     }
 }

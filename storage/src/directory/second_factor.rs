@@ -169,7 +169,7 @@ impl Directory {
         recovery_codes: &[[u8; 16]],
     ) -> Result<()> {
         self.change(async |tx| {
-            let missing = || Error::NotFound("a second factor to confirm".into());
+            let missing = || Error::NotFound("unconfirmed second factor".into());
             let factor =
                 stored(tx, account).await?.filter(|factor| !factor.is_confirmed).ok_or_else(missing)?;
             let recovery_codes = recovery_codes.to_vec();

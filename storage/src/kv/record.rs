@@ -35,9 +35,8 @@ pub trait Record: Serialize + DeserializeOwned {
     /// Trailing fields that did not exist when the record was written get their `#[serde(default)]`.
     fn decode(value: &[u8]) -> Result<Self> {
         match value.split_first() {
-            Some((version, rest)) if *version == Self::VERSION => {
-                record_fields::read(rest).map_err(|error| Error::Corrupt(format!("record: {error}").into()))
-            }
+            Some((version, rest)) if *version == Self::VERSION => record_fields::read(rest)
+                .map_err(|error| Error::Corrupt(format!("cannot decode a stored record: {error}").into())),
             Some((version, rest)) => Self::decode_older(*version, rest),
             None => Err(Error::Corrupt("empty record".into())),
         }

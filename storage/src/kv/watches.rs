@@ -43,7 +43,9 @@ impl WatchRegistry {
     pub(crate) fn register(self: &Arc<Self>, key: Bytes) -> Result<WatchGuard> {
         let mut keys = self.keys.lock();
         if keys.len() >= limits::WATCHED_KEYS && !keys.contains_key(&key) {
-            return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
+            return Err(Error::Overloaded(
+                format!("limit of {} watched keys reached", limits::WATCHED_KEYS).into(),
+            ));
         }
         let watched = keys.entry(key.clone()).or_default();
         watched.watchers += 1;

@@ -40,7 +40,10 @@ impl Queue {
             // No other worker will take the entries that were claimed before the error, so they must
             // still be returned to the caller.
             Err(error) => {
-                tracing::warn!(%error, "claiming due entries failed, continuing with those claimed before")
+                tracing::warn!(
+                    %error,
+                    "cannot claim more queue entries, continuing with the entries already claimed"
+                )
             }
             Ok(()) => {}
         }

@@ -58,7 +58,9 @@ fn counter_key(account: AccountId, since: Timestamp) -> Bytes {
 }
 
 fn count_of(value: &[u8]) -> Result<u64> {
-    let octets = value.try_into().map_err(|_| Error::Corrupt("counter of sent mail".into()))?;
+    let octets = value.try_into().map_err(|_| {
+        Error::Corrupt("the counter of an account's external recipients has an invalid length".into())
+    })?;
     Ok(u64::from_le_bytes(octets))
 }
 
@@ -76,7 +78,9 @@ impl SentRecipients {
         let sent = counted.saturating_add(known.map_or(0, |known| known.recipients.into()));
         let left = u64::from(self.max_per_day).saturating_sub(sent);
         if recipients > left {
-            return Err(Error::OverQuota("recipients of an account within a day".into()));
+            return Err(Error::OverQuota(
+                "the account's daily limit of external recipients is reached".into(),
+            ));
         }
         match counter {
             Some(counter) => {

@@ -20,7 +20,14 @@ impl Group {
         self.check_open()?;
         match self.is_serving() {
             true => Ok(()),
-            false => Err(Error::Unavailable(format!("the local replica of group {}", self.name()).into())),
+            false => Err(Error::Unavailable(
+                format!(
+                    "the local replica of group {} is not serving: this node is not a current member, or the \
+                     group has stopped here",
+                    self.name()
+                )
+                .into(),
+            )),
         }
     }
 

@@ -127,7 +127,9 @@ impl Engine for RemoteEngine {
         Box::pin(async move {
             let _watching = watching;
             if count >= limits::WATCHED_KEYS {
-                return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
+                return Err(Error::Overloaded(
+                    format!("limit of {} watched keys reached", limits::WATCHED_KEYS).into(),
+                ));
             }
             let call = Request::Watch(Get { at, key });
             loop {

@@ -251,7 +251,10 @@ impl AccountMerge<'_> {
                 Ok(ImportOutcome::Stored) => merged.new += 1,
                 Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => merged.known += 1,
                 Err(error) => {
-                    tracing::error!(account = %account.address, mailbox = %merged.name, %error, "message of the former primary region is refused");
+                    tracing::error!(
+                        account = %account.address, mailbox = %merged.name, %error,
+                        "cannot import a message from the former primary region"
+                    );
                     merged.failed += 1;
                 }
             }

@@ -48,7 +48,7 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
     }
     if segments.first_index > first_needed || segments.last_index + 1 < first_needed {
         let text = format!(
-            "the log has entries {}..={}, but must begin at {first_needed}",
+            "the log has entries {}..={}, but must contain entry {first_needed} or end directly before it",
             segments.first_index, segments.last_index
         );
         return Err(Error::Corrupt(text.into()));

@@ -95,7 +95,11 @@ fn recover_without_header(
 ) -> Result<Recovered> {
     let (version, name) = MAGIC.split_last().expect("not empty");
     if octets.starts_with(name) && octets.get(name.len()) != Some(version) {
-        return Err(corrupt(first_index, 0, "unknown format: another release wrote it, start that release"));
+        return Err(corrupt(
+            first_index,
+            0,
+            "unknown format version: another release wrote this file; start the node with that release",
+        ));
     }
     if !is_last || was_synced(octets, 0, first_index) {
         return Err(corrupt(first_index, 0, "damaged file header"));

@@ -253,7 +253,10 @@ impl Writer {
     fn skip_to(&mut self, index: u64, term: u64) -> Result<()> {
         self.sync()?;
         if index <= self.segments.read().last_index {
-            return Err(Error::Invalid(format!("log entry {index} exists already").into()));
+            return Err(Error::Invalid(
+                format!("cannot skip the log forward to entry {index}: the log already reaches that entry")
+                    .into(),
+            ));
         }
         let created = self.create_after_gap(index + 1)?;
         let mut segments = self.segments.write();

@@ -310,7 +310,7 @@ impl Milter {
         *link = Link::Closed;
         tracing::warn!(milter = %self.address, %error, "milter has failed");
         if self.breaker.failed(Instant::now()) {
-            tracing::warn!(milter = %self.address, "milter is not available, mail no longer waits for it");
+            tracing::warn!(milter = %self.address, "milter unavailable, circuit breaker open");
         }
         self.unavailable()
     }

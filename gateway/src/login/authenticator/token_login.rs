@@ -38,7 +38,7 @@ impl Authenticator {
                 tracing::info!(
                     issuer,
                     name = logged_login(&name),
-                    "token names no account of the provider's domains"
+                    "token refused: the provider's domains have no account with this name"
                 );
                 Err(LoginError::Invalid)
             }

@@ -40,10 +40,10 @@ pub struct ClientConfig {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// The server sent a negative greeting, or it rejected EHLO, HELO or LHLO and no fallback is left.
-    #[error("refused: {0}")]
+    #[error("the server refused the session: {0}")]
     Refused(PeerReply),
     /// The server replied 421 and is closing the connection.
-    #[error("the server closes the connection: {0}")]
+    #[error("the server is closing the connection: {0}")]
     Closing(PeerReply),
     /// TLS is required, but the server does not announce STARTTLS or rejects the command.
     #[error("the server offers no STARTTLS")]

@@ -92,8 +92,9 @@ impl ApiCommands {
         if found.is_none() && !keep_copy {
             return Ok(false);
         }
-        let AccountDetails { account, messages, .. } =
-            found.with_context(|| format!("{address} leads to itself, but is not an account"))?;
+        let AccountDetails { account, messages, .. } = found.with_context(|| {
+            format!("{address} lists itself as a target, but no account has this address")
+        })?;
         let is_same = account.keep_copy == keep_copy
             && account.forward.iter().map(Address::lookup_key).eq(targets.iter().map(|one| one.lookup_key()));
         if targets.is_empty() || is_same {

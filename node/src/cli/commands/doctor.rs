@@ -37,7 +37,7 @@ impl ApiCommands {
         }
         if let Some(id) = reopen {
             let result = self.client.delete(&format!("{ACCEPTED}/{}", percent_encode(&id))).await?;
-            return self.changed(&format!("The finding {id} counts again."), &result);
+            return self.changed(&format!("The finding {id} is no longer accepted."), &result);
         }
         if accepted {
             return Ok(self.output.table(&self.client.list_all(ACCEPTED).await?, ACCEPTED_COLUMNS)?);

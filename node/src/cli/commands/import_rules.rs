@@ -65,8 +65,8 @@ impl ApiCommands {
         }
         if needs_review {
             warnings.push(format!(
-                "the import does not activate the script {SCRIPT}: a rule that is left out \
-                 protected some mail from later rules that delete or forward it"
+                "the import does not activate the script {SCRIPT}: a rule was not imported, and without it \
+                 later rules would delete or forward more mail. Review the script first"
             ));
         }
         if !dry_run {

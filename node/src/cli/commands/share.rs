@@ -46,7 +46,10 @@ impl ApiCommands {
         if repair {
             let repaired = self.client.call(Method::POST, &format!("{path}/repair"), None::<&()>).await?;
             let removed = cell(&repaired, "removed");
-            return self.changed(&format!("Repaired. Entries of deleted accounts: {removed}."), &repaired);
+            return self.changed(
+                &format!("Repaired. Removed {removed} entries that referred to deleted accounts."),
+                &repaired,
+            );
         }
         Ok(self.output.table(&self.client.list_all(&path).await?, SHARE_COLUMNS)?)
     }

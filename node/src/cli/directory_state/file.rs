@@ -31,7 +31,7 @@ pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DirectoryState> {
     let addresses = all.accounts.keys().chain(all.aliases.keys()).chain(all.groups.keys());
     let mut seen = std::collections::BTreeSet::new();
     if let Some(twice) = addresses.into_iter().find(|address| !seen.insert(*address)) {
-        bail!("{twice} is there twice: an address belongs to one account, alias or group");
+        bail!("{twice} is defined twice: an address can belong to only one account, alias or group");
     }
     Ok(all)
 }
@@ -161,7 +161,7 @@ members = ["ann@a.example", "bob@c.example"]
         let ann = b"[accounts.\"ann@a.example\"]\n";
         assert!(error(&[ann, ann]).contains("another file has ann@a.example too"));
         let both = error(&[ann, b"[aliases]\n\"Ann@a.example\" = [\"b@a.example\"]"]);
-        assert!(both.contains("Ann@a.example is there twice"), "{both}");
+        assert!(both.contains("Ann@a.example is defined twice"), "{both}");
         let typo = error(&[b"[domains.\"a.example\"]\ncatchall = \"ann@a.example\""]);
         assert!(typo.contains("line 2") && typo.contains("catch_all"), "{typo}");
         assert!(error(&[b"[accounts.\"ann@a.example\"]\nquota_octets = 0"]).contains("leave out the quota"));

@@ -23,7 +23,7 @@ use crate::{cluster_key, migrate};
 const COLUMNS: &[Column] = &[
     ("MAILDIR", |item| cell(item, "maildir")),
     ("MESSAGES", |item| cell(item, "messages")),
-    ("PROBABLY", |item| cell(item, "address")),
+    ("LIKELY ADDRESS", |item| cell(item, "address")),
 ];
 
 /// Name of the Maildir for messages that were still queued, and for messages with no known mailbox.

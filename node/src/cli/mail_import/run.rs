@@ -214,7 +214,10 @@ impl Import<'_> {
             .partition(|message| message.size_octets <= self.message_octets);
         for message in large {
             let most = Octets(self.message_octets);
-            let reason = format!("{} is more than smtp.message_octets, {most}", Octets(message.size_octets));
+            let reason = format!(
+                "the message is too large: it has {}, and smtp.message_octets allows {most}",
+                Octets(message.size_octets)
+            );
             self.fail(folder, Unreadable { name: self.source.name(&message), reason })?;
         }
         let mut batches = batches(&new);
@@ -309,7 +312,7 @@ impl Import<'_> {
                     continue;
                 }
                 ImportOutcomeView::TextNeeded => {
-                    "another command changed it meanwhile: run the import again".to_owned()
+                    "another command changed this message during the import: run the import again".to_owned()
                 }
                 ImportOutcomeView::Refused(error) => error.message,
             };

@@ -66,7 +66,7 @@ impl Candidate {
         let certificate = decode(&granted.certificate)?.to_vec().into();
         let found = decode(&granted.authority)?.to_vec().into();
         if authority.is_some_and(|expected| public_key_fingerprint(&found).ok() != Some(expected)) {
-            bail!("the response contains another CA certificate");
+            bail!("the CA certificate in the response does not match the expected fingerprint");
         }
         let credentials = NodeCertificate::of_key(certificate, &self.key, found)?;
         let cluster_key: [u8; 32] = match decode(&granted.cluster_key)?.as_slice().try_into() {

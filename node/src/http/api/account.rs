@@ -68,8 +68,10 @@ pub(in crate::http) async fn create(
 pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Option<Secret<String>>> {
     match hash {
         Some(hash) if !is_usable_hash(&hash) => Err(ApiError::invalid(
-            "password_hash: unknown or too expensive: argon2, bcrypt, SHA-crypt, SSHA and PBKDF2 are accepted",
-        ).in_field("password_hash")),
+            "password_hash: unknown scheme, or cost parameters too high; accepted schemes are argon2, \
+             bcrypt, SHA-crypt, SSHA and PBKDF2",
+        )
+        .in_field("password_hash")),
         hash => Ok(hash.map(Secret::new)),
     }
 }

@@ -122,7 +122,7 @@ fn change_selected(
             }
             progress.done(changed).await;
         }
-        tracing::info!(?change, changed, "action on selected messages of the queue");
+        tracing::info!(?change, changed, "bulk queue action finished");
         Ok(QueueActionResult { changed })
     }))
 }

@@ -37,6 +37,6 @@ pub(in crate::http) async fn change(
     let (add, remove) = (into_addresses(change.0.add), into_addresses(change.0.remove));
     let added = admin.directory.add_relay_recipients(&name.0, &add).await?;
     let removed = admin.directory.delete_relay_recipients(&name.0, &remove).await?;
-    tracing::info!(domain = %domain.name, added, removed, "recipients changed");
+    tracing::info!(domain = %domain.name, added, removed, "recipients of relay domain changed");
     Ok(admin.changed(RecipientsChanged { added, removed }).await)
 }

@@ -54,7 +54,7 @@ pub(in crate::http) async fn confirm(
 ) -> ApiResult<Json<RecoveryCodesReply>> {
     let account = load_or_404(&admin, &address.0).await?;
     let factor = admin.directory.second_factor(account.id).await?.filter(|factor| !factor.is_confirmed);
-    let factor = factor.ok_or_else(|| ApiError::not_found("a second factor to confirm"))?;
+    let factor = factor.ok_or_else(|| ApiError::not_found("unconfirmed second factor"))?;
     let Some(CodeMatch::Step(step)) = totp::find(&factor, &given.0.code, Timestamp::now()) else {
         return Err(ApiError::invalid("the code is wrong: check the phone's clock").in_field("code"));
     };

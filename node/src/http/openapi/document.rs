@@ -97,8 +97,8 @@ fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
     if let Some((status, content)) = described.response {
         operation["responses"][status.to_string()] = json!({ "description": "Success", "content": content });
         if described.is_tagged {
-            let tag =
-                json!({ "description": "For If-Match", "required": true, "schema": { "type": "string" } });
+            let text = "Revision of the object. Send it in If-Match to make a change conditional.";
+            let tag = json!({ "description": text, "required": true, "schema": { "type": "string" } });
             operation["responses"][status.to_string()]["headers"] = json!({ "ETag": tag });
         }
     }

@@ -48,7 +48,9 @@ impl FromStr for RelayTarget {
         };
         match (host.trim_end_matches('.').parse::<DomainName>(), port) {
             (Ok(name), Some(port @ 1..)) => Ok(Self { host: name.to_string(), port }),
-            _ => Err(format!("{text:?} is not a host: write a name or address, or \"name:port\"")),
+            _ => Err(format!(
+                "{text:?} is not a host: write a host name or an IP address, optionally followed by \":port\""
+            )),
         }
     }
 }

@@ -73,7 +73,10 @@ impl ObjectClient {
             }
             Err((_, Failure::Fault(error))) => Err(into_storage_error(error)),
             Err((step, Failure::Lacks(what))) => {
-                let reason = format!("{} cannot hold mail: {step}: {what}", remote.name);
+                let reason = format!(
+                    "{} cannot be used for message bodies: the test failed at \"{step}\": {what}",
+                    remote.name
+                );
                 self.guard.tried(Err(&reason));
                 Err(Error::Invalid(reason.into()))
             }
@@ -139,7 +142,7 @@ impl CapabilityTest<'_> {
         let list = || self.objects.store().list(Some(&self.folder)).try_collect::<Vec<_>>();
         let listed = self.objects.retried(0, list).await?;
         let found = listed.iter().any(|meta| meta.location == self.one() && meta.size == 10);
-        must(found, "an object that was just written is missing")?;
+        must(found, "an object that was just written is missing from the listing")?;
         must(listed.len() == 1, "objects outside the requested prefix are listed")
     }
 

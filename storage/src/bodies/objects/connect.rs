@@ -26,7 +26,7 @@ impl BucketConfig {
             None => None,
             Some(Some(("https", rest))) if !rest.is_empty() => None,
             Some(Some(("http", rest))) if !rest.is_empty() && self.plain_http => None,
-            Some(Some(("http", _))) => Some("http needs bodies.plain_http = true"),
+            Some(Some(("http", _))) => Some("an http:// URL requires bodies.plain_http = true"),
             Some(_) => Some("is not a URL that begins with https://"),
         };
         let is_s3 = self.kind == BucketKind::S3;

@@ -19,7 +19,7 @@ use super::expected_owner::{BucketOwnerId, ExpectedOwner, State};
 use crate::{Error, Result};
 
 /// Name of the marker object.
-const NAME: &str = "cluster";
+pub(super) const NAME: &str = "cluster";
 /// Start of the marker's content. The cluster's id follows.
 const START: &str = "sterna cluster ";
 /// How long a successful check of the marker is cached. Each attempt to delete a missing object triggers this

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::bucket::Bucket;
 use super::client::ObjectClient;
 use super::expected_owner::{BucketOwnerId, ExpectedOwner};
-use super::ownership::owner_in;
+use super::ownership::{NAME, owner_in};
 use crate::{Error, Result};
 
 /// How long requests are retried. This can be short, because the caller tries again after a failure.
@@ -19,7 +19,7 @@ impl Bucket {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let Some(mark) = client.mark().await? else { return Ok(None) };
         let owner = owner_in(&mark).and_then(|text| text.parse::<BucketOwnerId>().ok());
-        let text = || format!("{} holds an object that is not an ownership marker", self.name());
+        let text = || format!("{} holds an object {NAME:?} that is not an ownership marker", self.name());
         owner.map(|id| Some(id.0)).ok_or_else(|| Error::Invalid(text().into()))
     }
 

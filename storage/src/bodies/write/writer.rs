@@ -301,7 +301,11 @@ async fn write_pieces(tx: &mut Transaction, id: BodyId, from: u32, batch: &Bytes
     }
     let own = u64::from(from) * BODY_PIECE_OCTETS as u64 + batch.len() as u64;
     if kept + own > most {
-        return Err(Error::DiskFull("object store unavailable, and bodies.away_octets is used up".into()));
+        return Err(Error::DiskFull(
+            "cannot upload a long body, and long bodies in the metadata have reached the limit \
+             bodies.away_octets"
+                .into(),
+        ));
     }
     tx.set(keys::fallback_octets(id), own.to_be_bytes().to_vec());
     for (number, at) in (from..).zip((0..batch.len()).step_by(BODY_PIECE_OCTETS)) {

@@ -42,7 +42,9 @@ impl SharedWatches {
             return Ok(SharedWatch { watched: self.clone(), key, native: Some(native) });
         }
         if keys.len() >= limits::WATCHED_KEYS && !keys.contains_key(&key) {
-            return Err(Error::Overloaded(format!("{} watched keys", limits::WATCHED_KEYS).into()));
+            return Err(Error::Overloaded(
+                format!("limit of {} watched keys reached", limits::WATCHED_KEYS).into(),
+            ));
         }
         let native = native().shared();
         // `downgrade` fails only for a future that has completed. The native watch has not been polled yet,

@@ -22,7 +22,9 @@ impl MailStore {
     /// [`IMPORT_LOOKUPS`] ids at once.
     pub async fn imported(&self, account: AccountId, ids: &[ImportId]) -> Result<Vec<Option<ImportId>>> {
         if ids.len() > IMPORT_LOOKUPS {
-            return Err(Error::TooLarge(format!("{} ids, at most {IMPORT_LOOKUPS}", ids.len()).into()));
+            return Err(Error::TooLarge(
+                format!("lookup of {} import ids, the limit is {IMPORT_LOOKUPS}", ids.len()).into(),
+            ));
         }
         let mut tx = self.inner.db.begin();
         let mut contents = Vec::with_capacity(ids.len());

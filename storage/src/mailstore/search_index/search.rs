@@ -68,7 +68,10 @@ impl MailStore {
                 }
                 Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
                     metrics::index_part_damaged();
-                    tracing::warn!(%error, ?mailbox, "part of the search index is damaged, it will be written anew");
+                    tracing::warn!(
+                        %error, ?mailbox,
+                        "part of the search index is damaged, it will be rebuilt"
+                    );
                     if let Err(error) = self.remove_index_part(part).await {
                         tracing::warn!(%error, "cannot remove a damaged part of the search index");
                     }

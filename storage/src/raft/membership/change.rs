@@ -360,7 +360,7 @@ impl Group {
             // heartbeat. So wait before treating it as silent.
             let is_silent = begin.elapsed() > silence && !self.has_answered(to, silence);
             if is_silent || begin.elapsed() > silence * 2 {
-                let text = format!("node {to} did not take over");
+                let text = format!("leadership transfer to node {to} timed out");
                 return Err(Error::Unavailable(text.into()).into());
             }
             if Instant::now() >= attempt && self.current_leader() == Some(self.config.node) {

@@ -65,8 +65,9 @@ impl MemberHistory {
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {
-                let text =
-                    format!("another folder of node {node} (join with an empty folder under a new id)");
+                let text = format!(
+                    "node {node} must join with an empty folder under a new id: another folder with its id"
+                );
                 Err(Error::Exists(text.into()))
             }
             _ => Ok(()),

@@ -39,7 +39,9 @@ impl SnapshotReader {
     /// Reads the next part. This call blocks.
     pub(in crate::raft) fn part(&mut self, vote: Vote) -> Result<SnapshotPart> {
         if !durable_fs::disk_has_free(self.whole.folder(), self.reserve_octets) {
-            return Err(Error::DiskFull("the log must be purged before a snapshot is sent".into()));
+            return Err(Error::DiskFull(
+                "snapshot transfer aborted, so that purged log files can be deleted".into(),
+            ));
         }
         let (mut pairs, mut octets, mut ending) = (Vec::new(), 0, None);
         while octets < limits::SNAPSHOT_PART_OCTETS {

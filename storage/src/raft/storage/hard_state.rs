@@ -128,7 +128,9 @@ fn open_file(files: &dyn FileSystem, folder: &Path, is_new: bool) -> Result<Arc<
         Err(error) if error.kind() == ErrorKind::NotFound && is_new => make(files, folder),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
         _ => Err(Error::Corrupt(
-            "the Raft state file \"anchor\" is missing: start this node with an empty data folder, and it joins under a new node id".into(),
+            "the Raft state file \"anchor\" is missing or has the wrong size: start this node with an empty \
+             data folder, and it joins under a new node id"
+                .into(),
         )),
     }
 }
