@@ -33,7 +33,7 @@ impl SortedResults<'_> {
             writer::number(call.out.buffer, u64::from(self.number(*uid)));
             call.out.drain().await?;
         }
-        if let Some(highest) = self.highest_modseq(self.uids.iter()).filter(|_| by_modseq) {
+        if by_modseq && let Some(highest) = self.highest_modseq(self.uids.iter()) {
             writer::text(call.out.buffer, format_args!(" (MODSEQ {highest})"));
         }
         call.out.buffer.extend_from_slice(b"\r\n");
@@ -74,7 +74,7 @@ impl SortedResults<'_> {
         if returns.count {
             writer::text(out, format_args!(" COUNT {}", self.uids.len()));
         }
-        if let Some(highest) = self.highest_returned(returns).filter(|_| by_modseq) {
+        if by_modseq && let Some(highest) = self.highest_returned(returns) {
             writer::text(out, format_args!(" MODSEQ {highest}"));
         }
         if let Some(range) = returns.partial {
