@@ -3,9 +3,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
+use parking_lot::Mutex;
+use tokio::task::JoinError;
 
 use super::frame_cache::Admission;
 use super::reader::{BodyDecoder, BodyReader};
@@ -159,24 +162,48 @@ impl BodyStore {
         bodies.sort_by_key(|body| range_of(&body.stored).start);
         let ranges = merged(bodies.iter().map(|body| range_of(&body.stored)));
         let read = self.inner.objects.get_ranges(ObjectName::Segment(segment), &ranges).await;
-        let opened = bodies.into_iter().map(|Opened { at, id, stored, admission }| {
-            let wanted = range_of(&stored);
-            let found = read.as_ref().ok().and_then(|chunks| {
-                let chunk = ranges.partition_point(|range| range.start <= wanted.start).checked_sub(1)?;
-                let from = (wanted.start - ranges[chunk].start) as usize;
-                chunks[chunk].get(from..from + (wanted.end - wanted.start) as usize)
-            });
-            let reader = match found {
-                Some(sealed) => stored
-                    .open_whole(self, id, sealed, admission)
-                    .map(|plain| BodyReader::loaded_with(self.clone(), id, plain)),
-                // The segment was repacked or cannot be read. Reading the body separately will find its new
-                // location or return the error.
-                None => Ok(BodyReader::stored_with(self.clone(), id, stored)),
-            };
-            (at, reader)
-        });
-        opened.collect()
+        let sealed = |body: &Opened| {
+            let wanted = range_of(&body.stored);
+            let chunk = ranges.partition_point(|range| range.start <= wanted.start).checked_sub(1)?;
+            let from = (wanted.start - ranges[chunk].start) as usize;
+            let chunk = &read.as_ref().ok()?[chunk];
+            Some(chunk.slice_ref(chunk.get(from..from + (wanted.end - wanted.start) as usize)?))
+        };
+        self.decode_all(bodies.into_iter().map(|body| (sealed(&body), body)).collect()).await
+    }
+
+    /// Decrypts and decompresses bodies, given their sealed octets. That is almost half of the work of a
+    /// download, so a second thread helps if there are many bodies.
+    async fn decode_all(&self, bodies: Vec<(Option<Bytes>, Opened)>) -> Vec<(usize, Result<BodyReader>)> {
+        let are_many = bodies.len() >= BODIES_SCAN;
+        let (store, pending) = (self.clone(), Arc::new(Mutex::new(bodies.into_iter())));
+        let work = move || -> Vec<_> {
+            let bodies = std::iter::from_fn(|| pending.lock().next());
+            bodies.map(|(sealed, body)| (body.at, store.decode(body, sealed))).collect()
+        };
+        let helper = are_many.then(|| tokio::task::spawn_blocking(work.clone()));
+        let mut readers = work();
+        if let Some(helper) = helper {
+            match helper.await.map_err(JoinError::try_into_panic) {
+                Ok(others) => readers.extend(others),
+                Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                // The helper was cancelled before it started, so it has taken no body.
+                Err(Err(_)) => {}
+            }
+        }
+        readers
+    }
+
+    fn decode(
+        &self,
+        Opened { id, stored, admission, .. }: Opened,
+        sealed: Option<Bytes>,
+    ) -> Result<BodyReader> {
+        // Without sealed octets, the segment was repacked or cannot be read. Reading the body separately will
+        // find its new location or return the error.
+        let Some(sealed) = sealed else { return Ok(BodyReader::stored_with(self.clone(), id, stored)) };
+        let plain = stored.open_whole(self, id, &sealed, admission)?;
+        Ok(BodyReader::loaded_with(self.clone(), id, plain))
     }
 }
 

@@ -262,6 +262,26 @@ async fn staged_bodies_stay_readable_after_packing() {
 }
 
 #[tokio::test]
+async fn many_bodies_of_one_segment_keep_their_order() {
+    let house = Fixture::new().await;
+    let mut bodies = Vec::new();
+    for uid in 1..=200u32 {
+        let octets = noise(u64::from(uid), 100);
+        bodies.push((house.put(&octets, owner(uid)).await, octets));
+    }
+    let packed = house.bodies.pack_once().await.expect("packs");
+    assert_eq!((packed.bodies, packed.segments), (200, 1));
+    bodies.reverse();
+    let ids = bodies.iter().map(|(id, _)| *id).collect();
+    let many: Vec<BodyReader> =
+        house.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+    assert_eq!(many.len(), bodies.len());
+    for (reader, (_, octets)) in many.iter().zip(&bodies) {
+        assert!(read_whole(reader).await.expect("reads") == *octets);
+    }
+}
+
+#[tokio::test]
 async fn open_reader_survives_packing_and_rewriting() {
     let house = Fixture::new().await;
     let octets = noise(1, 200_000);
