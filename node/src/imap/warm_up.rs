@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use tracing::{Instrument as _, Span};
+
 use super::cmd::context::CommandContext;
 use super::cmd::dispatch;
 use super::codec::parse;
@@ -23,5 +25,6 @@ pub async fn warm_up(context: &ImapContext) -> bool {
     let mut buffer = Vec::new();
     let out = Output::discarding(&mut buffer);
     let mut call = CommandContext { session: &mut session, context, out, tag: "a" };
-    dispatch::run(&mut call, command).await.is_ok()
+    // Commands of clients run inside a span, so the code for spans is loaded too.
+    dispatch::run(&mut call, command).instrument(Span::none()).await.is_ok()
 }

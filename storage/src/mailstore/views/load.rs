@@ -165,6 +165,9 @@ pub(in crate::mailstore) async fn read_changes(
     (known, until): (ModSeq, ModSeq),
     most: usize,
 ) -> Result<Option<Changes>> {
+    if known == until {
+        return Ok(Some(Changes::new()));
+    }
     if read_low_water(tx, mailbox).await? > known {
         return Ok(None);
     }
