@@ -75,7 +75,7 @@ pub const IMAP_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum criteria of one SORT. This is more than the number of distinct sort keys.
 pub const IMAP_SORT_CRITERIA: usize = 16;
 /// With at least this many messages, SORT and THREAD compute their result on a separate thread, so that they
-/// do not delay other sessions.
+/// do not delay other sessions. Sorting by precomputed ranks is faster, so its threshold is higher.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
 /// Size of a node's cache of columns (the values by which SEARCH, SORT and THREAD compare messages), in
 /// octets.

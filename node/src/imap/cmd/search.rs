@@ -102,6 +102,9 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
         return Err(StatusResponse::no("LIMIT", "Too many texts in one search").into());
     }
     let known = Arc::clone(&call.session.selected().client_view);
+    if matches!(search.key, SearchKey::All) {
+        return Ok(all_uids(&known).await);
+    }
     let (mut found, mut open) = (UidSet::new(), UidSet::new());
     for message in known.messages() {
         // Yield to the node's other sessions.
@@ -114,6 +117,22 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
         match_in_store((source, Some(call)), &compiled, &known, &open, &mut found).await?;
     }
     Ok(found)
+}
+
+/// Returns the UIDs of all messages. Adds each batch of adjacent UIDs as one range.
+async fn all_uids(known: &Snapshot) -> UidSet {
+    let mut all = UidSet::new();
+    for first in (1..=known.len()).step_by(limits::IMAP_BATCH_MESSAGES) {
+        tokio::task::consume_budget().await;
+        let last = known.len().min(first.saturating_add(limits::IMAP_BATCH_MESSAGES as u32 - 1));
+        match known.by_sequence(first).zip(known.by_sequence(last)) {
+            Some((low, high)) if high.uid.get() - low.uid.get() == last - first => {
+                all.insert_range(low.uid..=high.uid);
+            }
+            _ => all.extend(known.iter(first..=last).map(|message| message.uid)),
+        }
+    }
+    all
 }
 
 /// Returns the first match if MIN was requested, and the last match if MAX was requested.

@@ -19,6 +19,9 @@ use crate::imap::response::{CommandResult, StatusResponse};
 /// buffer.
 const OCTETS_PER_MESSAGE: usize = 20;
 
+/// Sorting by a rank is about this many times faster than sorting by a text.
+const RANK_SPEEDUP: usize = 10;
+
 /// Searches, then answers with `SORT`, or with `ESEARCH` if the client gave return options.
 pub(super) async fn run(call: &mut CommandContext<'_>, sort: &Sort) -> CommandResult {
     let found = search::matching_or_reset(call, &sort.search).await?;
@@ -66,7 +69,8 @@ async fn sorted(
     let messages = found.len() as usize;
     let octets = held.octets() + messages * OCTETS_PER_MESSAGE;
     grow(&mut held, octets).await?;
-    Ok(offloaded(messages, move || (in_order(&found, &columns, &reversed), held)).await?.0)
+    let work = messages * columns.len() / RANK_SPEEDUP;
+    Ok(offloaded(work, move || (in_order(&found, &columns, &reversed), held)).await?.0)
 }
 
 /// Sorts messages, each of which must be in all columns. Messages that compare equal keep the order of the
@@ -78,7 +82,12 @@ fn in_order(found: &UidSet, columns: &[Arc<Column>], reversed: &[bool]) -> Vec<U
     for (column, is_reversed) in columns.iter().zip(reversed).rev() {
         let flip = if *is_reversed { u32::MAX } else { 0 };
         let ranks: Vec<u32> = column.entries(found).map(|(at, _)| column.rank(at) ^ flip).collect();
-        order.sort_by_key(|at| ranks[*at as usize]);
+        // The low half of a key is the current position, which makes the sort stable.
+        let key = |(at, position): (&u32, u64)| (u64::from(ranks[*at as usize]) << 32) | position;
+        let mut keys: Vec<u64> = order.iter().zip(0..).map(key).collect();
+        drop(ranks);
+        keys.sort_unstable();
+        order = keys.iter().map(|key| order[*key as u32 as usize]).collect();
     }
     order.into_iter().map(|at| uids[at as usize]).collect()
 }

@@ -7,6 +7,7 @@ use super::context::CommandContext;
 use crate::imap::codec::command::SearchReturn;
 use crate::imap::codec::writer;
 use crate::imap::response::CommandResult;
+use crate::limits;
 
 /// Messages in the requested order.
 pub(super) struct SortedResults<'a> {
@@ -28,9 +29,11 @@ impl SortedResults<'_> {
         by_modseq: bool,
     ) -> CommandResult<()> {
         call.out.buffer.extend_from_slice(b"* SORT");
-        for uid in self.uids {
-            call.out.buffer.push(b' ');
-            writer::number(call.out.buffer, u64::from(self.number(*uid)));
+        for batch in self.uids.chunks(limits::IMAP_BATCH_MESSAGES) {
+            for uid in batch {
+                call.out.buffer.push(b' ');
+                writer::number(call.out.buffer, u64::from(self.number(*uid)));
+            }
             call.out.drain().await?;
         }
         if by_modseq && let Some(highest) = self.highest_modseq(self.uids.iter()) {
