@@ -39,6 +39,10 @@ const MESSAGES: [&[u8]; 3] = [
     include_bytes!("../seeds/odd.eml"),
 ];
 
+/// An account's quota is this multiple of the size of [`MESSAGES`]. Each `COPY 1:* INBOX` doubles the
+/// mailbox, so without a quota a short input could use up the fuzzer's time and memory.
+const QUOTA_COPIES: usize = 8192;
+
 thread_local! {
     static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
 }
@@ -112,6 +116,7 @@ impl Node {
     async fn account(&self, number: u32) -> Arc<Account> {
         let mut new = NewAccount::at(format!("user{number}@example.org").parse().expect("an address"));
         new.password_hash = Some(self.password.clone());
+        new.quota_octets = Some((QUOTA_COPIES * MESSAGES.map(<[u8]>::len).iter().sum::<usize>()) as u64);
         let mailboxes = |id, domain| self.context.store.init_account(id, domain);
         let account = self.context.directory.create_account(new, mailboxes).await.expect("created");
         let inbox = self.context.store.mailbox(account.id, &MailboxName::inbox()).await.expect("INBOX");
