@@ -198,18 +198,23 @@ assert "event: state" in lines, lines
 change = json.loads(lines.split("data: ")[1].splitlines()[0])["changed"][account]
 assert list(change) == ["Email"] and call("Email/changes", sinceState=change["Email"])["hasMoreChanges"] is False
 
-# Forms of other sites are refused, since a browser adds its stored password to them. Other clients may send
-# any content type.
+# Forms of other sites are refused, since a browser adds its stored password to them. A script of another site can
+# use that password with the content types of forms, so its API requests must be JSON. Uploads may have any type.
 echo = json.dumps({"using": using, "methodCalls": [["Core/echo", {}, "a"]]}).encode()
 other = {"Origin": "https://other.example", "Content-Type": "text/plain"}
-for url, success in [(session["apiUrl"], 200), (session["uploadUrl"].replace("{accountId}", account), 201)]:
+upload_url = session["uploadUrl"].replace("{accountId}", account)
+for url, success, plain in [(session["apiUrl"], 200, 403), (upload_url, 201, 201)]:
     for headers, expected in [
         ({**other, "Sec-Fetch-Mode": "navigate"}, 403),
         ({**other, "Sec-Fetch-Mode": "navigate", "Origin": "null"}, 403),
         ({**other, "Sec-Fetch-Mode": "no-cors"}, 403),
         ({**other, "Accept": "text/html,*/*;q=0.8"}, 403),
-        ({**other, "Sec-Fetch-Mode": "cors"}, success),
-        ({**other, "Accept": "*/*"}, success),
+        ({**other, "Sec-Fetch-Mode": "cors"}, plain),
+        ({**other, "Accept": "*/*"}, plain),
+        ({**other, "Content-Type": "text/plain; application/json"}, plain),
+        ({"Origin": "null"}, plain),
+        ({**other, "Sec-Fetch-Mode": "cors", "Content-Type": "application/json"}, success),
+        ({**other, "Sec-Fetch-Mode": "cors", "Content-Type": "Application/JSON ; charset=utf-8"}, success),
         ({**other, "Sec-Fetch-Mode": "navigate", "Origin": base}, success),
         ({}, success),
     ]:
