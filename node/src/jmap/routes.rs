@@ -2,7 +2,8 @@
 //!
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider
 //! (Bearer). Web pages of any origin may send requests (CORS). JMAP does not authenticate by cookie, but a
-//! browser may add a stored Basic login to a request. So forms and WebSockets of other sites are refused.
+//! browser may add a stored Basic login to a request. So forms and WebSockets of other sites are refused,
+//! and so are their API requests that need no preflight.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -150,8 +151,8 @@ fn is_other_origin(headers: &HeaderMap, base: &str) -> bool {
 /// Returns whether another site sent the request by a form or a `no-cors` fetch. Neither can set an
 /// Authorization header, so any login is one that the browser has stored.
 ///
-/// A CORS fetch passes with any content type, because web clients upload plain text with their own login. A
-/// fetch of plain text with the stored login has the same headers, so it passes too.
+/// A CORS fetch passes with any content type, because web clients upload plain text with their own login.
+/// API requests are also checked by [`may_use_stored_login`].
 fn is_cross_site_form(headers: &HeaderMap, base: &str) -> bool {
     let is_form = match forwarded(headers, "sec-fetch-mode") {
         Some(mode) => matches!(mode, "navigate" | "no-cors"),
@@ -159,6 +160,20 @@ fn is_cross_site_form(headers: &HeaderMap, base: &str) -> bool {
         None => forwarded(headers, "accept").is_some_and(|types| types.starts_with("text/html")),
     };
     is_form && is_other_origin(headers, base)
+}
+
+/// Returns whether another site may have sent an API request with a Basic login that the browser has stored.
+///
+/// JSON, which RFC 8620 §3.1 requires, needs a preflight. The preflight fails for a fetch with a stored
+/// login, because [`allow_other_sites`] does not allow credentials.
+fn may_use_stored_login(headers: &HeaderMap, base: &str) -> bool {
+    let starts_with = |name: &str, separator: char, wanted: &str| {
+        let first = forwarded(headers, name).and_then(|value| value.split(separator).next());
+        first.is_some_and(|first| first.trim().eq_ignore_ascii_case(wanted))
+    };
+    is_other_origin(headers, base)
+        && starts_with("authorization", ' ', "basic")
+        && !starts_with("content-type", ';', "application/json")
 }
 
 fn unauthorized(context: &JmapContext, detail: &str) -> Response {
@@ -231,6 +246,10 @@ async fn call(
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
+    let base = base(&context, is_public, &parts.headers);
+    if may_use_stored_login(&parts.headers, &base) {
+        return problem(StatusCode::FORBIDDEN, "pages of other sites must send the type application/json");
+    }
     let (body, _held) = match read(&context, client.peer.ip(), body).await {
         Ok(read) => read,
         Err(response) => return *response,
@@ -240,7 +259,7 @@ async fn call(
         Err(error) => return rejected(error),
     };
     drop(body);
-    let session = session(&account, &base(&context, is_public, &parts.headers), context.message_octets());
+    let session = session(&account, &base, context.message_octets());
     let peer = Peer { address: client.peer, tls: None };
     let answer = Box::pin(api::answer(&context, (account, credential, &peer), request, &session["state"]));
     match tokio::time::timeout(limits::JMAP_REQUEST_TIMEOUT, answer).await {
