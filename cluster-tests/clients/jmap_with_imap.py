@@ -230,3 +230,21 @@ trash = mailboxes["trash"]
 assert call("Mailbox/set", destroy=[trash["id"]])["destroyed"] == [trash["id"]]
 made = call("Mailbox/set", create={"a": {"name": "Bin", "role": "trash"}})["created"]["a"]
 assert made["sortOrder"] == trash["sortOrder"], made
+
+# Mailbox/changes returns at most maxChanges ids, and continues from an intermediate state.
+doomed = call("Mailbox/set", create={"a": {"name": "Doomed"}})["created"]["a"]["id"]
+state = call("Mailbox/get", ids=[])["state"]
+edits = {"create": {"a": {"name": "Fresh"}}, "update": {parent: {"name": "Newer"}}, "destroy": [doomed]}
+fresh = call("Mailbox/set", **edits)["created"]["a"]["id"]
+assert calls(("Mailbox/changes", {"sinceState": state, "maxChanges": 0}))[0][1].get("type") == "invalidArguments"
+kinds = ["created", "updated", "destroyed"]
+whole = call("Mailbox/changes", sinceState=state)
+expected = {(kind, one) for kind in kinds for one in whole[kind]}
+assert expected >= {("created", fresh), ("updated", parent), ("destroyed", doomed)}, whole
+while expected:
+    page = call("Mailbox/changes", sinceState=state, maxChanges=1)
+    (change,) = [(kind, one) for kind in kinds for one in page[kind]]
+    expected.remove(change)
+    assert page["hasMoreChanges"] == bool(expected), page
+    state = page["newState"]
+assert state == whole["newState"]

@@ -149,4 +149,19 @@ mod tests {
         folders.list[0].counters.highest_modseq.0 += 1;
         assert_ne!(MailboxState::of(&folders), before);
     }
+
+    #[test]
+    fn flag_change_updates_mailboxes_that_share_threads() {
+        let trash = Some(SpecialUse::Trash);
+        let mut folders = folders(&[("INBOX", None), ("Sent", None), ("Trash", trash), ("Unused", None)]);
+        for folder in &mut folders.list[..3] {
+            folder.counters.messages = 1;
+        }
+        let before = MailboxState::of(&folders);
+        // Reading a reply in INBOX changes `unreadThreads` of Sent.
+        folders.list[0].counters.highest_modseq.0 += 1;
+        let after = MailboxState::of(&folders);
+        let changed: Vec<bool> = before.iter().zip(after.iter()).map(|(old, new)| old != new).collect();
+        assert_eq!(changed, [true, true, false, false]);
+    }
 }
