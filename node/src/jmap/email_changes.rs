@@ -184,7 +184,8 @@ impl EmailChanges {
     }
 }
 
-fn most(given: Option<u64>) -> MethodResult<usize> {
+/// Returns the limit for a `/changes` call. Fails if the client's `maxChanges` is 0.
+pub(super) fn most(given: Option<u64>) -> MethodResult<usize> {
     match given {
         Some(0) => Err(MethodError::invalid("maxChanges must be greater than 0")),
         given => Ok(given.map_or(limits::JMAP_OBJECTS_IN_GET, |most| {

@@ -144,19 +144,22 @@ async fn counts(
 #[serde(rename_all = "camelCase")]
 struct ChangesArguments {
     since_state: String,
+    max_changes: Option<u64>,
 }
 
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state } = arguments(given)?;
+    let ChangesArguments { since_state, max_changes } = arguments(given)?;
+    let most = super::email_changes::most(max_changes)?;
     let cannot = || MethodError::new("cannotCalculateChanges");
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
     let folders = request.folders().await?;
-    let new = MailboxState::of(&folders);
+    let current = MailboxState::of(&folders);
+    let new = old.towards(&current, most);
     let (mut created, mut updated, mut only_counts) = (Vec::new(), Vec::new(), true);
     for folder in &folders.list {
         let uid_validity = folder.mailbox.uid_validity;
         match (old.mailbox(uid_validity), new.mailbox(uid_validity)) {
-            (None, _) => created.push(folder.id.clone()),
+            (None, Some(_)) => created.push(folder.id.clone()),
             (Some(old), Some(new)) if old != new => {
                 only_counts &= old.properties == new.properties;
                 updated.push(folder.id.clone());
@@ -172,7 +175,7 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
         "accountId": ids::account(request.id()),
         "oldState": since_state,
         "newState": new.encode(),
-        "hasMoreChanges": false,
+        "hasMoreChanges": new != current,
         "created": created,
         "updated": updated,
         "destroyed": destroyed,

@@ -2,6 +2,8 @@
 //! can interpret it, even after a failover. The changes since a state come from the change logs of the
 //! mailboxes.
 
+use std::collections::BTreeSet;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
@@ -117,7 +119,8 @@ pub(super) struct HashedMailbox {
     /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
     /// 24-bit hash of HIGHESTMODSEQ and the three message counts: total, unseen and deleted. The counts alone
-    /// would not reveal changes of `$draft` or of Threads.
+    /// would not reveal changes of `$draft` or of Threads. If the mailbox can share unread Threads with other
+    /// mailboxes, the hash also covers their HIGHESTMODSEQ.
     pub(super) counts: u32,
 }
 
@@ -128,6 +131,13 @@ impl MailboxState {
             let [first, second, third, ..] = *hash.as_bytes();
             u32::from_be_bytes([0, first, second, third])
         };
+        // An Email in one mailbox can change `unreadThreads` of another. The trash is counted separately.
+        let shares_threads =
+            |folder: &super::folders::Folder| folder.counters.messages > 0 && folder.role != Some("trash");
+        let sharing = folders.list.iter().filter(|folder| shares_threads(folder));
+        let modseqs: BTreeSet<(u32, u64)> =
+            sharing.map(|folder| (folder.mailbox.uid_validity, folder.counters.highest_modseq.0)).collect();
+        let shared = hash(format!("{modseqs:?}"));
         let hashed = |folder: &super::folders::Folder| HashedMailbox {
             uid_validity: folder.mailbox.uid_validity,
             properties: hash(format!(
@@ -135,16 +145,31 @@ impl MailboxState {
                 folder.mailbox.name, folder.role, folder.mailbox.subscribed
             )),
             counts: hash(format!(
-                "{} {} {} {}",
+                "{} {} {} {} {}",
                 folder.counters.messages,
                 folder.counters.unseen,
                 folder.counters.deleted,
-                folder.counters.highest_modseq.0
+                folder.counters.highest_modseq.0,
+                if shares_threads(folder) { shared } else { 0 }
             )),
         };
         let mut mailboxes: Vec<_> = folders.list.iter().map(hashed).collect();
         mailboxes.sort_unstable_by_key(|mailbox| mailbox.uid_validity);
         Self(mailboxes)
+    }
+
+    /// Returns the state after at most `most` of the changes that lead to `target`.
+    pub(super) fn towards(&self, target: &Self, mut most: usize) -> Self {
+        let all: BTreeSet<u32> = self.iter().chain(target.iter()).map(|known| known.uid_validity).collect();
+        let next = |uid_validity: u32| {
+            let (old, new) = (self.mailbox(uid_validity), target.mailbox(uid_validity));
+            if old == new || most == 0 {
+                return old;
+            }
+            most -= 1;
+            new
+        };
+        Self(all.into_iter().filter_map(next).collect())
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &HashedMailbox> {
