@@ -248,3 +248,18 @@ while expected:
     assert page["hasMoreChanges"] == bool(expected), page
     state = page["newState"]
 assert state == whole["newState"]
+
+# A keyword on one Email changes the results for the other Emails of its Thread.
+first_mail = {"mailboxIds": {fresh: True}, "subject": "Topic", "messageId": ["topic@x.example"]}
+reply = {**first_mail, "subject": "Re: Topic", "messageId": ["reply@x.example"], "references": ["topic@x.example"]}
+pair = call("Email/set", create={"a": first_mail, "b": reply})["created"]
+assert pair["a"]["threadId"] == pair["b"]["threadId"], pair
+state = call("Email/query")["queryState"]
+call("Email/set", update={pair["a"]["id"]: {"keywords/$flagged": True}})
+for query in [
+    {"filter": {"someInThreadHaveKeyword": "$flagged"}},
+    {"sort": [{"property": "someInThreadHaveKeyword", "keyword": "$flagged"}]},
+]:
+    difference = call("Email/queryChanges", sinceQueryState=state, **query)
+    assert pair["b"]["id"] in difference["removed"], (query, difference)
+    assert pair["b"]["id"] in [one["id"] for one in difference["added"]], (query, difference)
