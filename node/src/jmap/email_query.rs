@@ -42,6 +42,8 @@ struct Arguments {
 struct Results {
     state: EmailState,
     emails: Vec<(EmailId, ThreadId)>,
+    /// Whether a change of one Email can add, remove or move other Emails of its Thread.
+    depends_on_threads: bool,
 }
 
 impl QueryArguments {
@@ -60,13 +62,14 @@ impl QueryArguments {
         let mut seen = HashSet::new();
         let emails = found.into_iter().map(|at| (rows.list[at].id, rows.list[at].thread));
         let emails = emails.filter(|(_, thread)| !self.collapse_threads || seen.insert(*thread)).collect();
-        Ok(Results { state, emails })
+        let depends_on_threads = self.collapse_threads || needs_threads || filter.needs_threads();
+        Ok(Results { state, emails, depends_on_threads })
     }
 }
 
 pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { query, window } = arguments(given)?;
-    let Results { state, emails } = query.run(request).await?;
+    let Results { state, emails, .. } = query.run(request).await?;
     let ids: Vec<EmailId> = emails.into_iter().map(|(id, _)| id).collect();
     window.response(&ids::account(request.id()), &state.encode(), &ids)
 }
@@ -83,19 +86,19 @@ struct ChangesArguments {
 }
 
 /// Runs `Email/queryChanges`. Reports every changed Email as removed, and also as added if it matches now. If
-/// Threads are collapsed, all Emails of a changed Thread are reported in this way, because any of them may
-/// have represented the Thread in the old results, or may represent it now.
+/// the query collapses Threads or uses their keywords, all Emails of a changed Thread are reported in this
+/// way, because any of them may have entered the results, left them or moved.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, limits::JMAP_OBJECTS_IN_GET).await?;
     if changes.has_more {
         return Err(MethodError::new("cannotCalculateChanges"));
     }
-    let Results { emails, .. } = given.query.run(request).await?;
+    let Results { emails, depends_on_threads, .. } = given.query.run(request).await?;
     let mut changed: HashSet<EmailId> = changes.created.iter().chain(&changes.updated).copied().collect();
     let mut removed: Vec<EmailId> = changes.updated.clone();
     removed.extend(changes.destroyed.iter().map(|(id, ..)| *id));
-    if given.query.collapse_threads && !(changed.is_empty() && removed.is_empty()) {
+    if depends_on_threads && !(changed.is_empty() && removed.is_empty()) {
         let mut threads = HashSet::new();
         for (id, mailbox, uid) in &changes.destroyed {
             threads.extend(super::email_changes::thread_of(request, *id, *mailbox, *uid).await?);
