@@ -59,9 +59,8 @@ pub(super) async fn matching_or_reset(
 
 /// Sets `$` to what a search returns.
 pub(super) fn save(call: &mut CommandContext<'_>, returns: SearchReturn, found: &UidSet) {
-    let page = returns.partial.map(|range| range.page(found));
-    let ends = ends(returns, found).into_iter().collect();
-    save_result(call, returns, found, (ends, page));
+    let page = returns.partial.map(|range| range.page(found)).unwrap_or_default();
+    save_result(call, returns, found, ends(returns, found).into_iter().chain(page.iter()));
 }
 
 /// Sets `$` (RFC 5182 §2.4, RFC 9394 §3.2). If the search has MIN, MAX or PARTIAL, but neither COUNT nor ALL,
@@ -70,11 +69,10 @@ pub(super) fn save_result(
     call: &mut CommandContext<'_>,
     returns: SearchReturn,
     found: &UidSet,
-    (ends, page): (UidSet, Option<UidSet>),
+    ends_and_page: impl Iterator<Item = Uid>,
 ) {
     let is_part = !returns.all && !returns.count && (returns.min || returns.max || returns.partial.is_some());
-    let saved =
-        if is_part { ends.iter().chain(page.iter().flat_map(UidSet::iter)).collect() } else { found.clone() };
+    let saved = if is_part { ends_and_page.collect() } else { found.clone() };
     call.session.selected().saved_result = Arc::new(saved);
 }
 

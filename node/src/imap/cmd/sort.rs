@@ -33,10 +33,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, sort: &Sort) -> CommandRe
         None => results.write_plain(call, by_modseq).await?,
         Some(returns) => {
             if returns.save {
-                let page = returns.partial.map(|range| uids[range.of(uids.len())].iter().copied().collect());
-                let ends = [uids.first().filter(|_| returns.min), uids.last().filter(|_| returns.max)];
-                let ends = ends.into_iter().flatten().copied().collect();
-                save_result(call, returns, &found, (ends, page));
+                save_result(call, returns, &found, results.ends_and_page(returns).copied());
             }
             // SAVE alone suppresses the response (RFC 5182 §1).
             if !returns.returns_nothing() {

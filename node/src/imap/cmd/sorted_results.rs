@@ -52,9 +52,14 @@ impl SortedResults<'_> {
         if returns.all || returns.count {
             return self.highest_modseq(self.uids.iter());
         }
+        self.highest_modseq(self.ends_and_page(returns))
+    }
+
+    /// Returns the messages that the options MIN, MAX and PARTIAL select. A message may appear repeatedly.
+    pub(super) fn ends_and_page(&self, returns: SearchReturn) -> impl Iterator<Item = &Uid> {
         let ends = [self.uids.first().filter(|_| returns.min), self.uids.last().filter(|_| returns.max)];
         let page = returns.partial.map_or(0..0, |range| range.of(self.uids.len()));
-        self.highest_modseq(ends.into_iter().flatten().chain(&self.uids[page]))
+        ends.into_iter().flatten().chain(&self.uids[page])
     }
 
     /// Writes `* ESEARCH (TAG "a") UID ALL 5,3:4`.
