@@ -137,12 +137,9 @@ impl BodyStore {
         opened: Opened,
         packed: &mut BTreeMap<SegmentId, Vec<Opened>>,
     ) -> Result<BodyReader> {
-        let Opened { id, stored, admission, .. } = &opened;
+        let Opened { id, stored, .. } = &opened;
         match &stored.place {
-            BodyLocation::Inline(sealed) if is_loaded(stored) => {
-                let plain = stored.open_whole(self, *id, sealed, *admission)?;
-                Ok(BodyReader::loaded_with(self.clone(), *id, plain))
-            }
+            BodyLocation::Inline(sealed) if is_loaded(stored) => self.decode_sealed(&opened, sealed),
             BodyLocation::Segment(segment, _) if is_loaded(stored) => {
                 let placeholder = BodyReader::loaded_with(self.clone(), *id, Bytes::new());
                 packed.entry(*segment).or_default().push(opened);
@@ -194,16 +191,19 @@ impl BodyStore {
         readers
     }
 
-    fn decode(
-        &self,
-        Opened { id, stored, admission, .. }: Opened,
-        sealed: Option<Bytes>,
-    ) -> Result<BodyReader> {
-        // Without sealed octets, the segment was repacked or cannot be read. Reading the body separately will
-        // find its new location or return the error.
-        let Some(sealed) = sealed else { return Ok(BodyReader::stored_with(self.clone(), id, stored)) };
-        let plain = stored.open_whole(self, id, &sealed, admission)?;
-        Ok(BodyReader::loaded_with(self.clone(), id, plain))
+    fn decode(&self, body: Opened, sealed: Option<Bytes>) -> Result<BodyReader> {
+        match sealed {
+            Some(sealed) => self.decode_sealed(&body, &sealed),
+            // The segment was repacked or cannot be read. Reading the body separately will find its new
+            // location or return the error.
+            None => Ok(BodyReader::stored_with(self.clone(), body.id, body.stored)),
+        }
+    }
+
+    /// Decrypts and decompresses a whole body, and returns a reader that holds it in memory.
+    fn decode_sealed(&self, body: &Opened, sealed: &[u8]) -> Result<BodyReader> {
+        let plain = body.stored.open_whole(self, body.id, sealed, body.admission)?;
+        Ok(BodyReader::loaded_with(self.clone(), body.id, plain))
     }
 }
 
