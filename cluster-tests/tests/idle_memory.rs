@@ -16,9 +16,10 @@ const CLIENTS: usize = 400;
 /// Number of source addresses. SMTP and POP3 accept only 100 connections from one source.
 const SOURCES: usize = 5;
 
-/// Limit in octets per client, without TLS and with TLS. The documented maximums are 12 KiB and 30 KiB; the
-/// measured values were 5 KiB and 13 KiB.
+/// Server memory that one idle client without TLS may use before the test fails. The limit leaves a margin
+/// above the measured 5 KiB, and is stricter than the target of 12 KiB in `docs/performance.md`.
 const PLAIN_OCTETS: usize = 8 << 10;
+/// The same limit for a client with TLS. The measured use is 13 KiB, and the target is 30 KiB.
 const TLS_OCTETS: usize = 18 << 10;
 
 fn server() -> TestServer {

@@ -87,7 +87,11 @@ fn cluster_pushes_once_and_survives_failover() {
         (logins.contains("jmap") && logins.contains("imap")).then_some(())
     });
     let revoked = || logged("its credential is revoked");
-    assert_eq!(revoked(), 1, "only the app password's subscription must be revoked");
+    assert_eq!(
+        revoked(),
+        1,
+        "expected one revoked push subscription: the one created with the deleted app password"
+    );
     other.cli(&["account", "password", &address("ann"), "--generate"]).succeeded();
     mail::deliver(other, "ann", "after another password");
     wait_for("the last subscription to be revoked", || (revoked() > 1).then_some(()));

@@ -1,7 +1,10 @@
-//! An S3 service in the test's process that injects faults.
+//! An S3 server for tests. It runs inside the test process, and a test can make its requests fail or stall.
 //!
-//! Reading order: `plan` (planned faults and request counts), `store` (the objects: `s3s-fs` on a temporary
-//! folder), `server` (the socket, and where faults are injected).
+//! Reading order:
+//!
+//! - `plan` decides which requests get which fault, and counts the requests.
+//! - `store` keeps the objects in a temporary folder, using the crate `s3s-fs`.
+//! - `server` accepts connections and injects the faults that `plan` chooses.
 
 mod plan;
 mod server;
