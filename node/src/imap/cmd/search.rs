@@ -231,3 +231,57 @@ impl SearchResponse<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage::kv::{Database, MemoryEngine};
+    use sterna_storage::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
+    use sterna_storage::types::{AccountId, DomainId, Flags, Secret, SystemFlag, Timestamp};
+
+    use super::*;
+
+    const BATCH: u32 = limits::IMAP_BATCH_MESSAGES as u32;
+
+    #[tokio::test]
+    async fn all_uids_keeps_gaps_across_batches() {
+        let (db, folder) = (Database::new(MemoryEngine::new()), tempfile::tempdir().expect("a folder"));
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let config = BodyStoreConfig { single_node: true, ..BodyStoreConfig::default() };
+        let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), config).await.expect("opens");
+        let store = MailStore::new(db, bodies.clone(), MailStoreConfig::default());
+        let (account, domain, count) = (AccountId(1), DomainId(1), 3 * BATCH + 10);
+        store.init_account(account, domain).await.expect("commits");
+        let inbox = store.mailbox(account, &MailboxName::inbox()).await.expect("exists").id;
+        let mut messages = Vec::new();
+        for _ in 0..count {
+            messages.push(NewMessage {
+                body: bodies.write(domain, b"Subject: a\r\n\r\n").await.expect("stages").into(),
+                local_header: Bytes::new(),
+                summary: Bytes::new(),
+                flags: Flags::system(&[SystemFlag::Deleted]),
+                internal_date: Timestamp::now(),
+            });
+        }
+        store.append(account, inbox, messages, Quota::default()).await.expect("commits");
+        let view = store.open(account, inbox).await.expect("opens");
+
+        // Each step expunges more messages from the same mailbox.
+        let mut expected: UidSet = (1..=count).filter_map(Uid::new).collect();
+        for (gap, uids) in [
+            ("between two batches", BATCH + 1..=BATCH + 1),
+            ("inside a full batch", 2 * BATCH..=2 * BATCH),
+            ("inside the last, short batch", count - 1..=count - 1),
+            ("before the first batch", 1..=1),
+            ("longer than a batch", BATCH..=2 * BATCH + 5),
+            ("of all messages", 1..=count),
+        ] {
+            let expunged: UidSet = uids.filter_map(Uid::new).collect();
+            store.expunge(account, inbox, Some(&expunged)).await.expect("commits");
+            expected = expected.iter().filter(|uid| !expunged.contains(*uid)).collect();
+            let known = view.refresh().await.expect("refreshes");
+            assert_eq!(all_uids(&known).await, expected, "gap {gap}");
+        }
+    }
+}
