@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::client::text::MessageGenerator;
 use crate::options::Options;
-use crate::results::BenchResults;
+use crate::results::{BASELINE, BenchResults};
 use crate::scenarios::{BenchContext, GROUPS};
 use crate::server::{Cluster, Peer, PeerKind, Server, SternaServer, missing_packages};
 
@@ -78,7 +78,12 @@ fn servers(options: &Options) -> Vec<Start> {
     if wanted("cluster") {
         servers.push(Box::new(|folder, users| Ok(Box::new(Cluster::start(folder, users)?))));
     }
-    servers.push(Box::new(|folder, users| Ok(Box::new(SternaServer::start(folder, users)?))));
+    if let Some(binary) = options.baseline.clone().filter(|_| wanted(BASELINE)) {
+        servers.push(Box::new(move |folder, users| {
+            Ok(Box::new(SternaServer::start(folder, Some(&binary), users)?))
+        }));
+    }
+    servers.push(Box::new(|folder, users| Ok(Box::new(SternaServer::start(folder, None, users)?))));
     servers
 }
 

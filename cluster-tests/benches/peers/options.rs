@@ -15,6 +15,7 @@ cargo bench -p sterna-cluster-tests --bench peers -- [options]
                   attack crowd queue folder million directory (default: all but the last six)
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating (default: all three)
+  --baseline PATH an earlier Sterna binary to compare with
   --seconds S     duration of each run that is limited by time (default 4)
   --accounts N    number of accounts for --rows directory (default 1000000)
   --quick         one short run with little data: tests the benchmark itself, not the speed
@@ -31,6 +32,8 @@ pub(crate) struct Options {
     pub(crate) runs: usize,
     /// Servers to compare with.
     pub(crate) peers: Vec<PeerKind>,
+    /// An earlier Sterna binary to compare with.
+    pub(crate) baseline: Option<PathBuf>,
     /// Duration of each run that is limited by time.
     pub(crate) seconds: f64,
     /// Whether to use short runs and little data. This mode only checks that the benchmark works.
@@ -98,6 +101,7 @@ impl Options {
             rows: GROUPS.iter().map(|group| group.name).filter(|name| !ON_REQUEST.contains(name)).collect(),
             runs: 3,
             peers: vec![PeerKind::Maildir, PeerKind::Sdbox, PeerKind::Hibernating],
+            baseline: None,
             seconds: 4.0,
             is_quick: false,
             folder: std::env::temp_dir(),
@@ -113,6 +117,12 @@ impl Options {
                 "--rows" => options.rows = value()?.split(',').map(group_named).collect::<Result<_>>()?,
                 "--runs" => options.runs = value()?.parse()?,
                 "--peers" => options.peers = peers_named(&value()?)?,
+                "--baseline" => {
+                    let path = value()?;
+                    let binary =
+                        std::fs::canonicalize(&path).with_context(|| format!("--baseline {path}"))?;
+                    options.baseline = Some(binary);
+                }
                 "--seconds" => options.seconds = value()?.parse()?,
                 "--accounts" => options.sizes.accounts = value()?.parse()?,
                 "--folder" => options.folder = value()?.into(),

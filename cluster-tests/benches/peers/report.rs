@@ -10,7 +10,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::metrics::{FIGURES, Figure, Goal};
-use crate::results::{BenchResults, CLUSTER, OWN, Spread};
+use crate::results::{BASELINE, BenchResults, CLUSTER, OWN, Spread};
 
 /// Prints a progress message with the time since the start.
 pub(crate) fn progress(began: Instant, text: &str) {
@@ -24,8 +24,11 @@ pub(crate) fn print(book: &BenchResults) {
         for (place, server) in book.servers(figure.key).into_iter().enumerate() {
             let Some(spread) = book.spread(figure.key, server) else { continue };
             let title = if place == 0 { format!("{}, {}", figure.title, figure.unit) } else { String::new() };
-            let is_judged = server == OWN || place == 0 && server == CLUSTER;
-            let verdict = if is_judged { verdict(book, figure) } else { String::new() };
+            let verdict = match (server, place) {
+                (OWN, _) | (CLUSTER, 0) => verdict(book, figure),
+                (BASELINE, _) => format!("  {:>8}", times(book.ratio_to_baseline(figure))),
+                _ => String::new(),
+            };
             println!("{title:<68} {server:<12}{:>34}{verdict}{}", numbers(&spread), load(&spread));
         }
     }
@@ -47,8 +50,12 @@ fn number(value: f64) -> String {
     }
 }
 
+fn times(ratio: Option<f64>) -> String {
+    ratio.map_or(String::new(), |ratio| format!("{ratio:.2}×"))
+}
+
 fn verdict(book: &BenchResults, figure: &Figure) -> String {
-    let ratio = book.ratio(figure).map_or(String::new(), |(ratio, _)| format!("{ratio:.2}×"));
+    let ratio = times(book.ratio(figure).map(|(ratio, _)| ratio));
     let reached = match book.is_reached(figure) {
         Some(true) => "reached",
         Some(false) => "MISSED",
@@ -96,6 +103,7 @@ fn figure_value(book: &BenchResults, figure: &Figure) -> Option<Value> {
         json!({
             "figure": figure.key, "title": figure.title, "unit": figure.unit, "to_reach": figure.goal_text(),
             "servers": values, "ratio": ratio, "against": against, "reached": book.is_reached(figure),
+            "ratio_to_baseline": book.ratio_to_baseline(figure),
         })
     })
 }

@@ -7,6 +7,8 @@ use crate::metrics::{FIGURES, Figure, Goal};
 
 /// Name of the single Sterna server in the results. Its figures are compared with those of the other servers.
 pub(crate) const OWN: &str = "sterna";
+/// Name of the Sterna server that runs the binary of `--baseline`. It does not count as a peer.
+pub(crate) const BASELINE: &str = "baseline";
 /// Name of the Sterna cluster with three voters. Some figures compare it with the single server.
 pub(crate) const CLUSTER: &str = "cluster";
 
@@ -68,7 +70,7 @@ impl BenchResults {
 
     /// Returns the peer with the best median, and that median.
     pub(crate) fn best_peer(&self, figure: &Figure) -> Option<(&'static str, f64)> {
-        let peers = self.servers(figure.key).into_iter().filter(|server| *server != OWN);
+        let peers = self.servers(figure.key).into_iter().filter(|server| ![OWN, BASELINE].contains(server));
         let medians = peers.filter_map(|peer| Some((peer, self.spread(figure.key, peer)?.median)));
         medians.reduce(|best, other| if (other.1 > best.1) == figure.more_is_better() { other } else { best })
     }
@@ -82,6 +84,13 @@ impl BenchResults {
             _ => self.best_peer(figure).map(|(peer, median)| (median, peer))?,
         };
         (other > 0.0).then_some((own / other, name))
+    }
+
+    /// Divides Sterna's median by the baseline's median.
+    pub(crate) fn ratio_to_baseline(&self, figure: &Figure) -> Option<f64> {
+        let (own, baseline) =
+            (self.spread(figure.key, OWN)?.median, self.spread(figure.key, BASELINE)?.median);
+        (baseline > 0.0).then_some(own / baseline)
     }
 
     /// Returns whether the target is reached; `None` if there is no target or nothing to compare with.

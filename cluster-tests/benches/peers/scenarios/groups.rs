@@ -19,30 +19,30 @@ pub(crate) struct Group {
     pub(crate) measure: fn(&mut BenchContext<'_>) -> Result<()>,
 }
 
-const BOTH: &[&str] = &["maildir", "sdbox", "sterna"];
+const SINGLE_SERVERS: &[&str] = &["maildir", "sdbox", "baseline", "sterna"];
 
 /// All groups, in the order in which they are measured. The order matters for `rss`, which measures memory.
 /// Its figure reflects only the groups from `cluster` onwards, because `cluster` restarts the server.
 pub(crate) const GROUPS: [Group; 20] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
-    group("memory", &["hibernating", "sterna"], memory::measure),
-    Group { needs_mailboxes: true, ..group("fetch", BOTH, measure_fetch) },
-    Group { needs_mailboxes: true, ..group("store", BOTH, store::measure) },
-    Group { needs_mailboxes: true, ..group("search", BOTH, search::measure) },
-    group("idle", &["maildir", "sterna"], idle::measure),
-    group("append", &["sdbox", "sterna"], append::measure),
-    group("smtp", BOTH, smtp::measure),
+    group("memory", &["hibernating", "baseline", "sterna"], memory::measure),
+    Group { needs_mailboxes: true, ..group("fetch", SINGLE_SERVERS, measure_fetch) },
+    Group { needs_mailboxes: true, ..group("store", SINGLE_SERVERS, store::measure) },
+    Group { needs_mailboxes: true, ..group("search", SINGLE_SERVERS, search::measure) },
+    group("idle", &["maildir", "baseline", "sterna"], idle::measure),
+    group("append", &["sdbox", "baseline", "sterna"], append::measure),
+    group("smtp", SINGLE_SERVERS, smtp::measure),
     group("checks", &["sterna"], checks::measure),
     group("outgoing", &["maildir", "sterna"], outgoing::measure),
     group("cluster", &["cluster", "sterna"], cluster::measure),
     group("config", &["cluster"], config::measure),
-    group("written", &["sdbox", "sterna"], written::measure),
-    group("rss", &["sterna"], memory::measure_loaded),
-    group("crowd", &["sterna"], crowd::measure),
+    group("written", &["sdbox", "baseline", "sterna"], written::measure),
+    group("rss", &["baseline", "sterna"], memory::measure_loaded),
+    group("crowd", &["baseline", "sterna"], crowd::measure),
     group("attack", &["sterna"], attack::measure),
     group("queue", &["sterna"], queue::measure),
     Group { needs_mailboxes: true, ..group("folder", &["sterna"], folder::measure) },
-    group("million", &["sterna"], million::measure),
+    group("million", &["baseline", "sterna"], million::measure),
     group("directory", &["sterna"], directory::measure),
 ];
 
@@ -64,7 +64,7 @@ pub(crate) fn measure_all(stage: &mut BenchContext<'_>) {
     let server = stage.server.name();
     let wanted = |group: &&Group| stage.options.rows.contains(&group.name) && group.servers.contains(&server);
     let groups: Vec<&Group> = GROUPS.iter().filter(wanted).collect();
-    if stage.options.rows.contains(&"rss") && server == "sterna" {
+    if groups.iter().any(|group| group.name == "rss") {
         stage.attempt("rss", memory::measure_fresh);
     }
     if groups.iter().any(|group| group.needs_mailboxes) {

@@ -12,7 +12,6 @@ use crate::client::text::{Kind, MessageSpec, random};
 use crate::client::wire::{Stream, trusting};
 use crate::host::meter::pause;
 use crate::host::process::memory;
-use crate::results::OWN;
 use crate::server::address;
 
 /// Number of recipients per message when the INBOXes are filled before the measurement.
@@ -94,7 +93,7 @@ fn idle_connections(stage: &BenchContext<'_>, is_tls: bool) -> Result<Vec<Stream
         Ok(session.into_stream())
     };
     // Dovecot needs one process per connection until the connection hibernates, so it gets fewer connections.
-    let connections = if stage.server.name() == OWN { sizes.idle } else { sizes.idle / 4 };
+    let connections = if stage.server.is_sterna() { sizes.idle } else { sizes.idle / 4 };
     (0..connections).map(connect).collect()
 }
 

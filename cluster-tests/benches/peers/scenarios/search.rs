@@ -18,6 +18,10 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         ("sort", "SORT (SUBJECT) UTF-8 ALL".to_owned(), all),
         ("thread", "THREAD REFERENCES UTF-8 ALL".to_owned(), all),
     ] {
+        // The binary of `--baseline` may be too old for SORT and THREAD.
+        if matches!(key, "sort" | "thread") && !session.can("SORT")? {
+            continue;
+        }
         // Dovecot builds its indexes during the first command of each kind.
         session.command(&format!("UID {command}"))?;
         stage.runs(|stage| {

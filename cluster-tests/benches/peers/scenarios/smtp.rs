@@ -8,7 +8,6 @@ use super::deliver::{DeliveryLoad, deliver};
 use super::stage::{POPULAR, SPREAD};
 use crate::client::text::Kind;
 use crate::host::process::cpu_seconds;
-use crate::results::OWN;
 
 const PARCEL: DeliveryLoad = DeliveryLoad { kind: Kind::Text, octets: 4_096, connections: 64 };
 
@@ -38,7 +37,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         stage.record("smtp-accepted", delivered.messages as f64 / delivered.accepted_s, load);
         Ok(())
     })?;
-    if stage.server.name() == OWN {
+    if stage.server.is_sterna() {
         stage.runs(|stage| {
             let (delivered, load) = deliver_to(stage, &[POPULAR], "smtp-one-cpu")?;
             stage.record("smtp-one", delivered.messages as f64 / delivered.visible_s, load);

@@ -12,6 +12,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer};
 
 use super::target::{Ports, Server, address};
 use crate::client::workers::run_workers;
+use crate::results::{BASELINE, OWN};
 
 /// Argon2id hash of the password, with the lowest cost. A user's first login replaces it with a hash of the
 /// default cost. Dovecot, in contrast, is configured with plaintext passwords.
@@ -26,20 +27,23 @@ const CREATORS: usize = 8;
 
 /// A running server.
 pub(crate) struct SternaServer {
+    name: &'static str,
     sterna: TestServer,
     authority: PathBuf,
     data: PathBuf,
 }
 
 impl SternaServer {
-    /// Starts the server with its data below `folder`, and creates the users.
-    pub(crate) fn start(folder: &Path, users: usize) -> Result<Self> {
-        let data = folder.join("sterna");
-        let options = Options { data: Some(data.clone()), ..default_options() };
+    /// Starts the server with its data below `folder`, and creates the users. With `baseline`, the server
+    /// runs that earlier binary.
+    pub(crate) fn start(folder: &Path, baseline: Option<&Path>, users: usize) -> Result<Self> {
+        let name = if baseline.is_some() { BASELINE } else { OWN };
+        let (data, binary) = (folder.join(name), baseline.map(Path::to_owned));
+        let options = Options { data: Some(data.clone()), binary, ..default_options() };
         let sterna = TestServer::start_with(&[], &options);
         create_users(&sterna, users)?;
         let authority = sterna.authority().to_owned();
-        Ok(Self { sterna, authority, data })
+        Ok(Self { name, sterna, authority, data })
     }
 }
 
@@ -105,7 +109,7 @@ fn read_answer(stream: &mut TcpStream) -> Result<()> {
 
 impl Server for SternaServer {
     fn name(&self) -> &'static str {
-        "sterna"
+        self.name
     }
 
     fn ports(&self) -> Ports {

@@ -68,6 +68,11 @@ pub(crate) trait Server: Sync {
         Vec::new()
     }
 
+    /// Returns whether the server is Sterna, of any version.
+    fn is_sterna(&self) -> bool {
+        !self.nodes().is_empty()
+    }
+
     /// Checks the stored messages after all loads, if the server has a command for that.
     fn verify(&self) -> Result<()>;
 }
