@@ -89,6 +89,15 @@ fn duplicates_are_asked_for_and_remembered() {
 }
 
 #[test]
+fn duplicate_with_zero_seconds_is_false() {
+    let script = r#"require "duplicate"; if duplicate :seconds 0 :last { discard; }"#;
+    let mut case = Case::new("Message-ID: <1@x>");
+    case.answers.duplicates.insert(DuplicateKey { handle: String::new(), id: "<1@x>".into() }, true);
+    assert_eq!(case.run(script), "keep");
+    assert!(case.outcome(script).expect("runs").remember.is_empty());
+}
+
+#[test]
 fn foreign_folder_names_are_understood() {
     let script = "require \"fileinto\";\nfileinto \"Trips/&ANY-l\";";
     let mut case = Case::new("Subject: x");
