@@ -338,6 +338,10 @@ impl<'a> State<'a> {
     }
 
     fn duplicate(&mut self, test: &Duplicate) -> Step<bool> {
+        // RFC 7352 §3.3: false even if another test has remembered the message.
+        if test.seconds == Some(0) {
+            return Ok(false);
+        }
         let id = match &test.id {
             DuplicateId::Value(value) => self.expand(value),
             DuplicateId::Header(name) => {
