@@ -237,6 +237,25 @@ fn unknown_extensions_are_skipped_by_ihave() {
 }
 
 #[test]
+fn ihave_guards_block_after_other_tests() {
+    let guards = [
+        r#"allof(exists "a", ihave "vnd.x")"#,
+        r#"allof(exists "a", ihave "vnd.x", vnd_test)"#,
+        r#"not anyof(exists "a", not ihave "vnd.x")"#,
+        r#"anyof(allof(exists "a", ihave "vnd.x"), ihave "vnd.y")"#,
+    ];
+    for guard in guards {
+        let script = format!(r#"require "ihave"; if {guard} {{ pipe "x"; }} else {{ discard; }}"#);
+        assert_eq!(Case::new("A: b").outcome(&script).expect("runs"), Outcome::default(), "{guard}");
+    }
+    assert!(Script::parse(r#"require "ihave"; if anyof(exists "a", ihave "vnd.x") { pipe "x"; }"#).is_err());
+    // The tests before `ihave` still run.
+    let script = r#"require ["ihave", "variables", "fileinto"];
+        if allof(header :matches "a" "*", ihave "vnd.x") { pipe "x"; } fileinto "${1}";"#;
+    assert_eq!(Case::new("A: Spam").run(script), "file Spam");
+}
+
+#[test]
 fn invalid_scripts_name_line_and_reason() {
     let error = |script: &str| Script::parse(script).expect_err("invalid").to_string();
     assert_eq!(error("\nfileinto \"A\";"), "line 2: fileinto: require \"fileinto\" is missing");
