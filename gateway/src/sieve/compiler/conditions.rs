@@ -81,6 +81,11 @@ fn several(scope: &mut Scope, node: &Node) -> Result<Test> {
                 return Ok(Test::Constant(decisive));
             }
             Test::Constant(value) if value != decisive => {}
+            // The later tests never run, and may use an unknown extension (RFC 5463 §4).
+            last if known_result(&last) == Some(decisive) => {
+                tests.push(last);
+                break;
+            }
             other => tests.push(other),
         }
     }
@@ -89,6 +94,27 @@ fn several(scope: &mut Scope, node: &Node) -> Result<Test> {
         (false, true) => Test::AnyOf(tests),
         (false, false) => Test::AllOf(tests),
     })
+}
+
+/// Returns the result of a test if it is the same for every message. The test must still run, because its
+/// parts may set match variables or remember a message for `duplicate`.
+pub(super) fn known_result(test: &Test) -> Option<bool> {
+    let (tests, decisive) = match test {
+        Test::Constant(value) => return Some(*value),
+        Test::Not(inner) => return known_result(inner).map(|value| !value),
+        Test::AllOf(tests) => (tests, false),
+        Test::AnyOf(tests) => (tests, true),
+        _ => return None,
+    };
+    let mut result = Some(!decisive);
+    for inner in tests {
+        match known_result(inner) {
+            Some(value) if value == decisive => return Some(decisive),
+            Some(_) => {}
+            None => result = None,
+        }
+    }
+    result
 }
 
 fn texts(scope: &Scope, arguments: &mut Arguments<'_>, wanted: &str) -> Result<Vec<Template>> {

@@ -69,14 +69,12 @@ fn condition(scope: &mut Scope, nodes: &[Node]) -> Result<Command> {
         };
         has_else = node.name == "else";
         arguments.finish()?;
-        let is_dead = matches!(test, Test::Constant(false));
+        let is_dead = conditions::known_result(&test) == Some(false);
         // Skip a block that is guarded by `ihave` of an unsupported extension, because this server cannot
         // check that extension's commands (RFC 5463 §4).
-        if is_dead && node.tests.iter().any(asks_for_extension) {
-            continue;
-        }
-        let commands = block(&mut inner, commands)?;
-        if !is_dead {
+        let is_skipped = is_dead && node.tests.iter().any(asks_for_extension);
+        let commands = if is_skipped { Block::new() } else { block(&mut inner, commands)? };
+        if !matches!(test, Test::Constant(false)) {
             branches.push((test, commands));
         }
     }
