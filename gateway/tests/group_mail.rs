@@ -49,6 +49,24 @@ async fn members_of_large_list_share_one_body() {
 }
 
 #[tokio::test]
+async fn account_on_several_pages_gets_one_copy() {
+    let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
+    let group: Address = "team@us.test".parse().expect("an address");
+    let owners = vec!["bob@us.test".parse().expect("an address")];
+    let new = NewGroup { address: group.clone(), is_list: false, owners };
+    house.directory.create_group(new).await.expect("made");
+    let member = |number: usize| format!("ann+{number}@us.test").parse().expect("an address");
+    let members: Vec<Address> = (0..MEMBERS).map(member).collect();
+    for some in members.chunks(400) {
+        house.directory.add_group_members(&group, some).await.expect("added");
+    }
+    house.send("team@us.test", "once").await;
+    until(async || house.queue.list(None, 10).await.expect("read").is_empty()).await;
+    assert_eq!(house.in_inbox().await, 1);
+    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+}
+
+#[tokio::test]
 async fn groups_that_contain_each_other_end() {
     let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let [one, two]: [Address; 2] = ["one@us.test", "two@us.test"].map(|text| text.parse().expect("valid"));

@@ -198,7 +198,7 @@ impl TestQueue {
         Envelope::decode(&waiting.entry.payload).expect("valid").recipients.into_iter().next()
     }
 
-    async fn in_inbox(&self) -> u64 {
+    pub(crate) async fn in_inbox(&self) -> u64 {
         let name = MailboxName::inbox();
         let inbox = self.mail.mailbox(self.ann.id, &name).await.expect("exists");
         self.mail.status(self.ann.id, inbox.id).await.expect("read").messages.into()
