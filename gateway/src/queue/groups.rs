@@ -122,6 +122,8 @@ impl Worker {
         // as the source of the junk.
         let is_for_owners = group.is_list && envelope.is_junk(group.domain);
         let mut count = 0;
+        // Not stored: an attempt that resumes does not know the recipients of earlier pages.
+        let mut seen = HashSet::new();
         while after.as_deref() != Some(ALL_MEMBERS) {
             let (members, next) = match is_for_owners {
                 true => (group.owners.clone(), None),
@@ -133,7 +135,7 @@ impl Worker {
                 }
             };
             let next = next.unwrap_or_else(|| ALL_MEMBERS.to_owned());
-            let (recipients, restricted) = self.recipients(envelope, group, members).await?;
+            let (recipients, restricted) = self.recipients(envelope, group, members, &mut seen).await?;
             count += recipients.len();
             let mut entries = Vec::new();
             let size = if group.is_list { limits::LIST_ENTRY_RECIPIENTS } else { limits::GROUP_PAGE };
@@ -192,15 +194,16 @@ impl Worker {
 
     /// Resolves members to distinct recipients, and returns each recipient with the member that resolved to
     /// it. For a plain group, leaves out recipients that the envelope already contains. For a mailing list
-    /// they are kept, because the list's copies have different header fields.
+    /// they are kept, because the list's copies have different header fields. `seen` holds the [`identity`]
+    /// of each recipient of earlier pages. These are left out too, and the new ones are added.
     async fn recipients(
         &self,
         envelope: &Envelope,
         group: &AddressGroup,
         members: Vec<Address>,
+        seen: &mut HashSet<String>,
     ) -> Result<(Vec<(Recipient, Address)>, RestrictedForwards)> {
         let parts = &self.inner.parts;
-        let mut seen = HashSet::new();
         if !group.is_list {
             // The envelope may already contain a member as the target of another address, with that delivery
             // on hold as junk. The member still gets the message through this group, unless the message is
