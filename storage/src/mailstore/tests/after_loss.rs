@@ -3,6 +3,7 @@
 use super::*;
 use crate::kv::data_loss;
 use crate::limits::{SKIPPED_MAILBOXES, SKIPPED_MODSEQ_BITS, SKIPPED_STEP_RECORDS, SKIPPED_UIDS};
+use crate::mailstore::records::at_loss;
 use crate::types::ModSeq;
 
 #[tokio::test]
@@ -92,4 +93,25 @@ fn uids_suffice_for_hundreds_of_losses() {
         assert!(counters.uid_next > before.uid_next && counters.highest_modseq > before.highest_modseq);
     }
     assert!(counters.uid_next < Uid::MAX.get());
+}
+
+#[tokio::test]
+async fn later_loss_completes_interrupted_records() {
+    let house = Fixture::new().await;
+    let (inbox, archive) = (mailbox_key(house.inbox), mailbox_key(house.archive));
+    let mut tx = house.db.begin();
+    at_loss::record(&mut tx, 1, inbox, 5);
+    at_loss::record(&mut tx, 2, inbox, 5 + SKIPPED_UIDS);
+    assert_eq!(at_loss::next_recorded(&mut tx, 0).await.expect("reads"), None);
+    at_loss::record(&mut tx, 2, archive, 7);
+    at_loss::finish(&mut tx, 2);
+    let loss = at_loss::next_recorded(&mut tx, 0).await.expect("reads").expect("a loss is recorded");
+    assert_eq!(at_loss::first_lost_uid(&mut tx, loss, inbox).await.expect("reads"), uid(5));
+    assert_eq!(at_loss::first_lost_uid(&mut tx, loss, archive).await.expect("reads"), uid(7));
+
+    // A mailbox that was created after the complete recovery has no old messages.
+    let created = house.store.create_mailbox(ACCOUNT, &named("new"), None).await.expect("creates");
+    at_loss::record(&mut tx, 3, mailbox_key(created.id), 9);
+    at_loss::finish(&mut tx, 3);
+    assert_eq!(at_loss::first_lost_uid(&mut tx, loss, mailbox_key(created.id)).await.expect("reads"), uid(1));
 }
