@@ -7,6 +7,9 @@
 //! | `l u loss account mailbox` | UIDNEXT |
 //!
 //! The records stay when a mailbox is deleted, so that a merge does not restore that mailbox's old messages.
+//!
+//! If another loss interrupts a recovery, the records of the first loss stay incomplete. No client is served
+//! until a recovery finishes, so the records of the later loss are valid for the remaining mailboxes.
 
 use bytes::Bytes;
 
@@ -37,25 +40,44 @@ pub(in crate::mailstore) fn finish(tx: &mut Transaction, loss: u64) {
     tx.set(of_loss(loss).finish(), Bytes::new());
 }
 
-/// Returns the number of the first recorded loss after `loss`; `None` if there is none, or if its records are
-/// incomplete. If several losses happen without a server start between them, only the last one is recorded.
-pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, loss: u64) -> Result<Option<u64>> {
+/// Returns the first loss after `loss` that has records, and whether they are complete.
+async fn next_started(tx: &mut Transaction, loss: u64) -> Result<Option<(u64, bool)>> {
     let all = KeyRange::prefix(&KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).finish());
     let range = KeyRange::new(of_loss(loss + 1).finish(), all.end);
     let Some((key, _)) = tx.range(range, RangeOptions::SNAPSHOT).next().await? else { return Ok(None) };
     let mut key = KeyReader::new(&key, subspace::DATA_LOSS)?;
     key.u8()?;
     let loss = key.u64()?;
-    Ok(Some(loss).filter(|_| key.rest().is_empty()))
+    Ok(Some((loss, key.rest().is_empty())))
+}
+
+/// Returns the number of the first recorded loss after `loss`; `None` if no recovery has finished since. If
+/// several losses happen without a server start between them, only the last one is recorded.
+pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, mut loss: u64) -> Result<Option<u64>> {
+    let mut first = None;
+    while let Some((next, is_complete)) = next_started(tx, loss).await? {
+        first = first.or(Some(next));
+        if is_complete {
+            return Ok(first);
+        }
+        loss = next;
+    }
+    Ok(None)
 }
 
 /// Returns the first UID of the mailbox that may have been lost: 1 if the mailbox was created after the loss.
 pub(in crate::mailstore) async fn first_lost_uid(
     tx: &mut Transaction,
-    loss: u64,
+    mut loss: u64,
     mailbox: MailboxKey,
 ) -> Result<Uid> {
-    let value = tx.get_snapshot(&key(loss, mailbox)).await?;
+    // The earliest record counts: later ones include the UIDs that the interrupted recovery skipped.
+    let mut value = tx.get_snapshot(&key(loss, mailbox)).await?;
+    while value.is_none() && tx.get_snapshot(&of_loss(loss).finish()).await?.is_none() {
+        let Some((next, _)) = next_started(tx, loss).await? else { break };
+        loss = next;
+        value = tx.get_snapshot(&key(loss, mailbox)).await?;
+    }
     let uid = value.and_then(|value| value.first_chunk().map(|octets| u32::from_be_bytes(*octets)));
     Ok(uid.and_then(Uid::new).unwrap_or(Uid::MIN))
 }
