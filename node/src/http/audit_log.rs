@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, HashSet};
 
 use sterna_storage::trace::{Step, Term, TraceStore, TracedSteps};
-use sterna_storage::types::{QueueId, Timestamp};
 
 use crate::limits;
 
@@ -35,7 +34,8 @@ pub(in crate::http) struct RecordedChange {
 pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
         change;
-    let (at, text) = (Timestamp::now(), |name: &str, value: &str| (name.to_owned(), shortened(value)));
+    let id = audit.next_id();
+    let text = |name: &str, value: &str| (name.to_owned(), shortened(value));
     let mut details = vec![text("actor", &actor), text("client", &client), text("program", &program)];
     details.push(text("summary", &summary));
     details.extend(mail_access.then(|| text("mail_access", "yes")));
@@ -51,8 +51,8 @@ pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     terms.reverse();
     let mut seen = HashSet::new();
     terms.retain(|term| seen.insert(term.clone()));
-    let step = Step { at, name: action.clone(), details };
-    let stored = audit.add(vec![TracedSteps { id: QueueId::new(at), steps: vec![step], terms }]).await;
+    let step = Step { at: id.time(), name: action.clone(), details };
+    let stored = audit.add(vec![TracedSteps { id, steps: vec![step], terms }]).await;
     if let Err(error) = stored {
         tracing::error!(%error, actor, client, action, ?objects, "cannot store a change in the audit log");
     }

@@ -1,6 +1,9 @@
 //! Adds steps in batches, and reads the steps of a message.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::keys;
 use super::step::{Step, StoredSteps, TracedSteps};
@@ -14,6 +17,8 @@ use crate::{Error, Result, limits};
 pub struct TraceStore {
     pub(super) database: Database,
     pub(super) log: keys::Log,
+    /// The last result of [`Self::next_id`].
+    last_id: Arc<Mutex<Option<QueueId>>>,
 }
 
 /// One write of a batch.
@@ -25,13 +30,23 @@ struct Write {
 impl TraceStore {
     /// Creates a store for the message trace in this database.
     pub fn new(database: Database) -> Self {
-        Self { database, log: keys::Log::Trace }
+        Self { database, log: keys::Log::Trace, last_id: Arc::default() }
     }
 
     /// Creates a store for the audit log in this database. The audit log stores each change as one step, and
     /// gives each change a separate id.
     pub fn audit(database: Database) -> Self {
-        Self { database, log: keys::Log::Audit }
+        Self { database, log: keys::Log::Audit, last_id: Arc::default() }
+    }
+
+    /// Returns an id with the current time. Within one millisecond, the ids of this store and its clones sort
+    /// in the order of the calls. Those of [`QueueId::new`] sort randomly.
+    pub fn next_id(&self) -> QueueId {
+        let mut last_id = self.last_id.lock();
+        let now = Timestamp::now();
+        let id = last_id.filter(|id| id.time() == now).map_or_else(|| QueueId::new(now), QueueId::successor);
+        *last_id = Some(id);
+        id
     }
 
     /// Adds steps in one transaction. The caller limits the batch to [`limits::TRACE_BATCH_OCTETS`]. If the

@@ -28,6 +28,13 @@ fn recipient(address: &str) -> Term {
 }
 
 #[tokio::test]
+async fn ids_of_one_millisecond_are_in_order() {
+    let audit = TraceStore::audit(Database::new(MemoryEngine::new()));
+    let stores = [audit.clone(), audit];
+    assert!(stores.iter().cycle().take(1000).map(TraceStore::next_id).is_sorted_by(|one, next| one < next));
+}
+
+#[tokio::test]
 async fn steps_of_several_batches_are_in_order() {
     let trace = TraceStore::new(Database::new(MemoryEngine::new()));
     let first = traced(start(), "accepted", &[sender("ann@a.example")]);

@@ -147,6 +147,17 @@ impl QueueId {
         Self(id)
     }
 
+    /// Returns the next id in sort order.
+    pub(crate) fn successor(mut self) -> Self {
+        for octet in self.0.iter_mut().rev() {
+            *octet = octet.wrapping_add(1);
+            if *octet != 0 {
+                break;
+            }
+        }
+        self
+    }
+
     /// Returns the time that the id contains.
     pub fn time(self) -> Timestamp {
         let mut value = [0; 16];
