@@ -3,15 +3,17 @@
 Arguments: HTTPS port, port of the MX, CA file, login, password.
 """
 
+import asyncio
 import json
 import smtplib
 import ssl
 import sys
 import urllib.request
 from base64 import b64encode
+from contextlib import closing
 
+from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed, InvalidStatus
-from websockets.sync.client import connect
 
 https, mx, ca, login, password = sys.argv[1:]
 context = ssl.create_default_context(cafile=ca)
@@ -19,15 +21,41 @@ headers = {"Authorization": "Basic " + b64encode(f"{login}:{password}".encode())
 request = urllib.request.Request(f"https://localhost:{https}/.well-known/jmap", headers=headers)
 session = json.load(urllib.request.urlopen(request, context=context))
 account = session["primaryAccounts"]["urn:ietf:params:jmap:blob"]
+loop = asyncio.new_event_loop()
+
+
+def wait(operation):
+    return loop.run_until_complete(asyncio.wait_for(operation, 60))
+
+
+class Socket:
+    """Blocking calls to the asyncio client, which uses one thread.
+
+    `websockets.sync` reads and writes one TLS connection in two threads, which OpenSSL does not support. It
+    can lose the handshake request if it reads a TLS 1.3 session ticket at the same time.
+    """
+
+    def __init__(self, url, **options):
+        # The event loop runs only during calls, so the client's own pings could time out between them.
+        self.connection = wait(connect(url, ping_interval=None, **options))
+
+    def send(self, message):
+        wait(self.connection.send(message))
+
+    def recv(self):
+        return wait(self.connection.recv())
+
+    def close(self):
+        wait(self.connection.close())
 
 
 def open_socket(**options):
     options = {"subprotocols": ["jmap"], "additional_headers": headers, "proxy": None, "open_timeout": 60} | options
-    return connect(session["capabilities"]["urn:ietf:params:jmap:websocket"]["url"], ssl=context, **options)
+    return Socket(session["capabilities"]["urn:ietf:params:jmap:websocket"]["url"], ssl=context, **options)
 
 
 def receive():
-    return json.loads(socket.recv(timeout=60))
+    return json.loads(socket.recv())
 
 
 def call(*calls):
@@ -48,11 +76,11 @@ def enable_push(**fields):
 
 
 def close_code(message):
-    with open_socket() as other:
+    with closing(open_socket()) as other:
         try:
             other.send(message)
-            assert json.loads(other.recv(timeout=60))["limit"] == "maxSizeRequest"
-            other.recv(timeout=60)
+            assert json.loads(other.recv())["limit"] == "maxSizeRequest"
+            other.recv()
         except ConnectionClosed as closed:
             return closed.rcvd and closed.rcvd.code
 
