@@ -27,9 +27,9 @@ pub async fn run_all(make: &MakeEngine<'_>) {
         tracing::debug!(name, "check passed");
     }
     let engine = make(checks::SHORT_LIFE).await;
-    let life = engine.transaction_lifetime();
+    let short_life = engine.transaction_lifetime();
     let database = Database::new(engine);
-    checks::old_transactions_are_refused(database.clone(), life).await;
+    checks::old_transactions_are_refused(database.clone(), short_life).await;
     database.close().await;
     for seed in 0..4 {
         let engine = make(life).await;
