@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use serde_json::Value;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{python, run};
-use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
+use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_storage::bodies::RequestKind;
 
 use crate::support::mail as support;
 
@@ -123,10 +125,15 @@ fn backups_under_load_restore_each_moment() {
     }
 
     // Killing the server during a backup does not harm earlier backups, and the next backup is complete.
+    // The bucket executes the first write and never answers the second, so the backup cannot finish.
+    s3.plan().next(RequestKind::Put, Fault::Slow(Duration::ZERO));
+    s3.plan().next(RequestKind::Put, Fault::NoAnswer);
     let mut running = server.command(&["backup", "run"]).spawn().expect("runs");
+    wait_for("the second write of the backup", || (s3.plan().left() == 0).then_some(()));
     server.kill();
-    running.wait().expect("a child");
+    assert!(!running.wait().expect("a child").success(), "the backup is interrupted");
     server.run();
+    assert_eq!(json(&server, &["backup", "list"])["items"].as_array().expect("a list").len(), times.len());
     let bob = mail(&server, "bob");
     json(&server, &["backup", "run"]);
     assert_eq!(json(&server, &["backup", "verify"])["problem_count"], 0);
