@@ -149,8 +149,8 @@ impl AccountMerge<'_> {
         Ok(unknown)
     }
 
-    /// Returns whether the former primary region only moved or copied the message. That is the case if the
-    /// message was already in a mailbox or in the queue before the regions were separated.
+    /// Returns whether the message was already in a mailbox or in the queue before the regions were
+    /// separated. Such a message is not new mail: the former primary region has moved or copied it.
     async fn was_elsewhere(&self, record: &MessageMetadata) -> Result<bool> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);

@@ -17,7 +17,8 @@
 //!   possible at that position.
 //! - If no later record exists, recovery examines the record's sectors. A torn write leaves out whole
 //!   sectors, which then contain zeros. So the record is a torn tail if one of its sectors contains only
-//!   zeros; otherwise it is damaged. The header has its own checksum, so that the record's length is known.
+//!   zeros; otherwise it is damaged. The header has its own checksum, so recovery can trust the length of
+//!   a record even if its payload is damaged.
 //! - One case is not detected. If damage fills a whole sector of the last record with zeros, recovery
 //!   mistakes it for a torn tail. This risk ends once a later record is on disk, or once the idle writer has
 //!   written a sync marker.

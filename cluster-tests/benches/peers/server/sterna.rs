@@ -34,8 +34,8 @@ pub(crate) struct SternaServer {
 }
 
 impl SternaServer {
-    /// Starts the server with its data below `folder`, and creates the users. With `baseline`, the server
-    /// runs that earlier binary.
+    /// Starts the server with its data below `folder`, and creates the users. If `baseline` is given,
+    /// it is the path of an earlier binary to run instead of the current one.
     pub(crate) fn start(folder: &Path, baseline: Option<&Path>, users: usize) -> Result<Self> {
         let name = if baseline.is_some() { BASELINE } else { OWN };
         let (data, binary) = (folder.join(name), baseline.map(Path::to_owned));

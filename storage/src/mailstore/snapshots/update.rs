@@ -14,7 +14,7 @@ use crate::types::ModSeq;
 // The table of flag sets is rebuilt when it has more than `2 * messages + SPARE_FLAG_SETS` entries.
 const SPARE_FLAG_SETS: usize = 1024;
 
-/// Changes with the MODSEQ of their commit, ascending.
+/// A list of changes, sorted by MODSEQ. Each change is paired with the MODSEQ of its commit.
 pub(in crate::mailstore) type Changes = Vec<(u64, RangeChange)>;
 
 /// Applies one commit. The snapshot's HIGHESTMODSEQ must equal the mailbox's HIGHESTMODSEQ before the commit.
