@@ -117,7 +117,7 @@ impl LineClient {
         self.send(format!("{line}\r\n").as_bytes());
     }
 
-    /// Reads the next line without its line end; `None` if the server closed the connection.
+    /// Reads the next line without its line end. Returns `None` if the server closed the connection.
     #[track_caller]
     pub fn line(&mut self) -> Option<String> {
         loop {

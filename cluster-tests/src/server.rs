@@ -266,7 +266,7 @@ impl TestServer {
         self.get(Service::Http, "/health/ready").is_some_and(|(status, _)| status == 200)
     }
 
-    /// Requests a path without a token. Returns status and body; `None` if the port is closed.
+    /// Requests a path without a token. Returns status and body, or `None` if the port is closed.
     pub fn get(&self, service: Service, path: &str) -> Option<(u16, String)> {
         let answer = || -> std::io::Result<String> {
             let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port(service)))?;

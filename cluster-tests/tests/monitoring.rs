@@ -16,7 +16,7 @@ use sterna_cluster_tests::trace_collector::TraceCollector;
 
 use crate::support::mail;
 
-/// Returns why the node is not ready, as reported on the monitoring port; `None` if it is ready.
+/// Returns why the node is not ready, as reported on the monitoring port, or `None` if it is ready.
 fn obstacle(server: &TestServer) -> Option<String> {
     let (status, body) = server.get(Service::Monitoring, "/health/ready").expect("the port is open");
     let body: serde_json::Value = serde_json::from_str(&body).expect("JSON");

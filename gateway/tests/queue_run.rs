@@ -190,7 +190,7 @@ impl TestQueue {
         self.queue.list(None, 10).await.expect("read").len()
     }
 
-    /// Returns the first recipient of the first queue entry; `None` if the queue is empty or the entry is
+    /// Returns the first recipient of the first queue entry, or `None` if the queue is empty or the entry is
     /// claimed.
     async fn first_recipient(&self) -> Option<Recipient> {
         let listed = self.queue.list(None, 1).await.expect("read");

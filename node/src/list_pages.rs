@@ -16,7 +16,7 @@ use crate::config::Config;
 /// Path prefix of the pages. It is followed by the address of a list and the token of a member.
 const PATH: &str = "/lists";
 
-/// Returns the base URL of the unsubscribe links in mail; `None` if this installation serves no HTTPS.
+/// Returns the base URL of the unsubscribe links in mail, or `None` if this installation serves no HTTPS.
 pub(crate) fn url(config: &Config) -> Option<String> {
     let host = config.public.mail_servers(&config.public_names()).host_name;
     (!config.public.https.is_empty()).then(|| format!("https://{host}{PATH}"))

@@ -120,7 +120,7 @@ impl DoctorStore {
         Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
     }
 
-    /// Returns the last run; `None` if no run has finished yet.
+    /// Returns the last run, or `None` if no run has finished yet.
     pub async fn last_run(&self) -> Result<Option<LastRun>> {
         self.load(&prefix(LAST_RUN)).await
     }
@@ -203,7 +203,7 @@ impl DoctorStore {
         self.database.run_idempotent(accept).await
     }
 
-    /// Deletes an acceptance. `NotFound` if there is none with this id.
+    /// Deletes an acceptance. Fails with `NotFound` if there is none with this id.
     pub async fn reopen(&self, id: &str) -> Result<()> {
         if self.load::<Acceptance>(&key(ACCEPTANCE, id)).await?.is_none() {
             return Err(Error::NotFound(format!("accepted finding {id}").into()));

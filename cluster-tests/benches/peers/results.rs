@@ -57,7 +57,7 @@ impl BenchResults {
         servers
     }
 
-    /// Summarizes the runs of a figure; `None` if there are none.
+    /// Summarizes the runs of a figure. Returns `None` if there are none.
     pub(crate) fn spread(&self, key: &'static str, server: &'static str) -> Option<Spread> {
         let samples = self.samples.get(&(key, server))?;
         let runs: Vec<f64> = samples.iter().map(|sample| sample.value).collect();
@@ -93,7 +93,7 @@ impl BenchResults {
         (baseline > 0.0).then_some(own / baseline)
     }
 
-    /// Returns whether the target is reached; `None` if there is no target or nothing to compare with.
+    /// Returns whether the target is reached, or `None` if there is no target or nothing to compare with.
     pub(crate) fn is_reached(&self, figure: &Figure) -> Option<bool> {
         let own = self.spread(figure.key, OWN).or_else(|| self.spread(figure.key, CLUSTER))?.median;
         match figure.goal {

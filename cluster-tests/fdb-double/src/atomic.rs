@@ -41,7 +41,7 @@ impl Operation {
         })
     }
 
-    /// Returns the new value; `None` if the key does not exist afterwards.
+    /// Returns the new value, or `None` if the key does not exist afterwards.
     pub(crate) fn apply(self, value: Option<&[u8]>, operand: &[u8]) -> Option<Vec<u8>> {
         let Some(value) = value else {
             return match self {

@@ -104,7 +104,7 @@ impl History {
         within.filter_map(move |(key, values)| Some((key.as_slice(), value_at(values, at)?)))
     }
 
-    /// Returns why the commit must fail; `None` if it may proceed.
+    /// Returns why the commit must fail, or `None` if it may proceed.
     pub(crate) fn refusal(&self, commit: &Commit, life: Duration) -> Option<Code> {
         if commit.read_version < self.oldest(life) {
             return Some(errors::TRANSACTION_TOO_OLD);

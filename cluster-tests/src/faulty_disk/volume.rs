@@ -52,7 +52,7 @@ pub(super) struct Volume {
 }
 
 impl NameChange {
-    /// Returns the file or folder to which this change gives a name; `None` for an unlink.
+    /// Returns the file or folder to which this change gives a name, or `None` for an unlink.
     pub(super) fn number(&self) -> Option<Inode> {
         match self {
             Self::Link(_, number) | Self::Rename(_, _, number) => Some(*number),

@@ -55,7 +55,7 @@ fn concurrent_rename_delete_and_append_take_turns() {
     print_uncaptured(&format!("rounds by (renamed, appended): {outcomes:?}"));
 }
 
-/// Returns an item of STATUS; `None` if the mailbox does not exist.
+/// Returns an item of STATUS, or `None` if the mailbox does not exist.
 fn status(client: &mut LineClient, mailbox: &str, item: &str) -> Option<u64> {
     client.send_line(&format!("s STATUS {mailbox} ({item})"));
     let lines = client.expect_after("s ");

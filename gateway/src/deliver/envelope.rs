@@ -420,7 +420,7 @@ impl Recipient {
         self.state != RecipientState::Pending
     }
 
-    /// Returns the address in the form that the directory uses; `None` for an address literal.
+    /// Returns the address in the form that the directory uses, or `None` for an address literal.
     pub fn directory_address(&self) -> Option<Address> {
         self.address.address()
     }

@@ -21,7 +21,7 @@ impl Handoff {
         receiver
     }
 
-    /// Reserves a slot for one claim; `None` if the channel is full or closed.
+    /// Reserves a slot for one claim. Returns `None` if the channel is full or closed.
     pub(super) fn reserve(&self) -> Option<OwnedPermit<Claim>> {
         self.0.lock().clone()?.try_reserve_owned().ok()
     }

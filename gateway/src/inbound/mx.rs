@@ -223,8 +223,8 @@ impl MxPolicy {
         tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
     }
 
-    /// Returns the client and sender under which the rate limits count the message; `None` if the limits do
-    /// not apply to this client.
+    /// Returns the client and sender under which the rate limits count the message, or `None` if the limits
+    /// do not apply to this client.
     fn limited_source<'t>(&self, peer: &Peer, transaction: &'t Transaction<Admission>) -> Option<Source<'t>> {
         let client = peer.address.ip();
         let is_limited =

@@ -61,7 +61,7 @@ impl Scope {
         }
     }
 
-    /// Returns the key under which a message is counted; `None` if the limit applies to senders and the
+    /// Returns the key under which a message is counted, or `None` if the limit applies to senders and the
     /// message has the null sender. If neither SPF nor DMARC confirms the sender, the sender is counted
     /// separately for each client network, so that a forger cannot use up the real sender's limit.
     fn key(self, source: Source<'_>, is_sender_confirmed: bool) -> Option<OperationId> {

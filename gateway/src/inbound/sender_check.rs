@@ -48,7 +48,7 @@ pub(super) struct Author {
 }
 
 impl Sender<'_> {
-    /// Returns the owner of the address; `None` if the account may not use it.
+    /// Returns the owner of the address, or `None` if the account may not use it.
     async fn identity(&self, address: &Address) -> StorageResult<Option<Identity>> {
         if self.directory.may_send_as(self.account.id, address).await? {
             return Ok(Some(Identity::Own));

@@ -49,7 +49,7 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
         }
     }
 
-    /// Returns the count of a key; `None` if this node has no count for the key.
+    /// Returns the count of a key, or `None` if this node has no count for the key.
     pub(super) fn find(&self, key: &K) -> Option<Arc<Count>> {
         self.counts.get(key)
     }

@@ -24,8 +24,8 @@ pub fn generate() -> Secret<String> {
     Secret::new((0..GROUPS).map(group).collect::<Vec<_>>().join("-"))
 }
 
-/// Returns the hash of a text that has the form of an app password; `None` for any other text. Ignores case,
-/// hyphens and spaces.
+/// Returns the hash of a text that has the form of an app password, or `None` for any other text. Ignores
+/// case, hyphens and spaces.
 pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
     let letters = password.expose().bytes().filter(|one| !matches!(one, b'-' | b' '));
     let letters: Vec<u8> = letters.map(|one| one.to_ascii_lowercase()).take(GROUPS * 4 + 1).collect();

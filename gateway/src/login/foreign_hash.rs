@@ -72,7 +72,8 @@ pub(super) fn without_prefix(hash: &str) -> &str {
 }
 
 impl<'a> ForeignHash<'a> {
-    /// Parses a hash. `None` if its kind is unknown, it is malformed, or verifying it would take too long.
+    /// Parses a hash. Returns `None` if its kind is unknown, it is malformed, or verifying it would take too
+    /// long.
     pub(super) fn parse(hash: &'a str) -> Option<Self> {
         let hash = without_prefix(hash);
         if let Some((scheme, value)) = hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {

@@ -34,7 +34,7 @@ impl HeaderAddress<'_> {
         self.host.as_ref().is_some_and(|host| host.is_empty())
     }
 
-    /// Returns the address in the directory's form; `None` for the start or end of a group, and for an
+    /// Returns the address in the directory's form, or `None` for the start or end of a group, and for an
     /// invalid address.
     pub fn to_address(&self) -> Option<types::Address> {
         let local = std::str::from_utf8(self.mailbox.as_deref()?).ok()?;
@@ -337,7 +337,8 @@ fn split_at_sign(mut spec: Vec<u8>, at_sign: Option<usize>) -> (HeaderText<'stat
     }
 }
 
-/// Returns the text of the quoted string at the start of `octets`, and the rest; `None` if it is not closed.
+/// Returns the text of the quoted string at the start of `octets`, and the rest, or `None` if it is not
+/// closed.
 pub(super) fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut text = Vec::new();
     let mut position = 1;
@@ -381,7 +382,7 @@ pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Returns the octet that a backslash quotes; `None` for CR, LF and NUL, which header text cannot contain.
+/// Returns the octet that a backslash quotes, or `None` for CR, LF and NUL, which header text cannot contain.
 fn kept(octet: u8) -> Option<u8> {
     (!matches!(octet, b'\r' | b'\n' | 0)).then_some(octet)
 }

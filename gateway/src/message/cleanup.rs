@@ -90,8 +90,8 @@ fn is_message_id(value: &[u8]) -> bool {
 }
 
 /// Repairs a field such as `From: Miller, Ann <ann@example.org>`, where the name lacks its quotes and
-/// therefore looks like several addresses. Returns the words of the new value; `None` if the field needs no
-/// change.
+/// therefore looks like several addresses. Returns the words of the new value, or `None` if the field needs
+/// no change.
 fn split_author(field: &Field<'_>) -> Option<Vec<String>> {
     if !field.is("From") {
         return None;

@@ -12,19 +12,19 @@ pub fn rfc5322(time: Timestamp) -> String {
     format!("{weekday}, {} {month} {:04} {hour:02}:{minute:02}:{second:02} +0000", day.day, day.year)
 }
 
-/// Returns the day of a Date field as written, ignoring the time zone; `None` if the field is invalid.
+/// Returns the day of a Date field as written, ignoring the time zone, or `None` if the field is invalid.
 /// SENTBEFORE, SENTON and SENTSINCE compare this day (RFC 9051 §6.4.4).
 pub fn day(value: &[u8]) -> Option<Day> {
     let date = read(value)?;
     Day::new(date.year.into(), date.month, date.day)
 }
 
-/// Returns the time of a Date field; `None` if it is invalid.
+/// Returns the time of a Date field, or `None` if it is invalid.
 pub fn timestamp(value: &[u8]) -> Option<Timestamp> {
     read(value).map(|date| Timestamp::from_secs(date.to_timestamp()))
 }
 
-/// Returns the time of a Date field and its zone, in minutes east of UTC; `None` if it is invalid.
+/// Returns the time of a Date field and its zone, in minutes east of UTC, or `None` if it is invalid.
 pub fn with_zone(value: &[u8]) -> Option<(Timestamp, i32)> {
     let date = read(value)?;
     Day::new(date.year.into(), date.month, date.day)?;

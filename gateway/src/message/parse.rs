@@ -332,7 +332,7 @@ fn text_plain<'a>() -> (HeaderText<'a>, HeaderText<'a>) {
     (Cow::Borrowed(b"text"), Cow::Borrowed(b"plain"))
 }
 
-/// Splits `type/subtype`; `None` if it is invalid.
+/// Splits `type/subtype`. Returns `None` if it is invalid.
 fn media_type(name: HeaderText<'_>) -> Option<(HeaderText<'_>, HeaderText<'_>)> {
     let slash = memchr::memchr(b'/', &name)?;
     let token =

@@ -63,7 +63,7 @@ fn as_usize(range: &Range<u64>) -> Range<usize> {
     range.start as usize..range.end as usize
 }
 
-/// Encodes the body of a part; `None` if it must stay as it is.
+/// Encodes the body of a part. Returns `None` if it must stay as it is.
 fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool) -> Option<EncodedBody> {
     // Parts that contain other parts must not be encoded. Neither must `message/*` parts without children,
     // such as `message/partial` (RFC 2046 §5.2).

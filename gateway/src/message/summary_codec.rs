@@ -16,7 +16,7 @@ use crate::limits;
 const VERSION: u8 = 1;
 
 impl<'a> Summary<'a> {
-    /// Returns the stored form; `None` if it exceeds [`limits::SUMMARY_OCTETS`].
+    /// Returns the stored form, or `None` if it exceeds [`limits::SUMMARY_OCTETS`].
     pub fn encode(&self) -> Option<Bytes> {
         self.encode_within(limits::SUMMARY_OCTETS)
     }
@@ -43,7 +43,7 @@ impl<'a> Summary<'a> {
         (out.len() <= octets).then(|| out.into())
     }
 
-    /// Decodes the stored form; `Corrupt` if it is invalid or of an unknown version.
+    /// Decodes the stored form. Fails with `Corrupt` if it is invalid or of an unknown version.
     pub fn decode(stored: &'a [u8]) -> Result<Self> {
         let mut reader = Reader(stored);
         match reader.octet() {

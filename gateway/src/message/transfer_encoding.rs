@@ -79,7 +79,7 @@ impl Decoder {
     }
 }
 
-/// Decodes a whole part; `None` if the encoding is unknown.
+/// Decodes a whole part. Returns `None` if the encoding is unknown.
 pub fn decode_part(encoding: &Encoding<'_>, octets: &[u8]) -> Option<Vec<u8>> {
     let mut decoder = Decoder::new(encoding)?;
     let mut out = Vec::with_capacity(octets.len());

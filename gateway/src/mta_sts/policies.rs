@@ -50,7 +50,7 @@ impl StsPolicies {
         &self.tls
     }
 
-    /// Returns the policy of a domain; `None` if it has none.
+    /// Returns the policy of a domain, or `None` if it has none.
     pub async fn policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
         self.current.get_with_by_ref(domain, self.look_up(domain, false)).await
     }

@@ -28,7 +28,8 @@ pub enum Mode {
 }
 
 impl Policy {
-    /// Parses the text of a policy; `None` if it is invalid. If a field is repeated, the first one is used.
+    /// Parses the text of a policy. Returns `None` if it is invalid. If a field is repeated, the first one is
+    /// used.
     pub fn parse(text: &str) -> Option<Self> {
         let fields: Vec<(&str, &str)> = text
             .lines()

@@ -85,7 +85,7 @@ fn is_private(address: IpAddr) -> bool {
 mod tests {
     use super::*;
 
-    /// Returns the number of clients after which the warning is logged; `None` if it is never logged.
+    /// Returns the number of clients after which the warning is logged, or `None` if it is never logged.
     fn warned_after(shared: &[&str], clients: impl Iterator<Item = &'static str>) -> Option<usize> {
         let monitor = AddressMonitor::new(shared.iter().map(|one| one.parse().expect("a network")).collect());
         let warnings: Vec<usize> = clients

@@ -48,8 +48,8 @@ impl ProxyProtocol {
         self.balancers.iter().any(|network| network.contains(peer))
     }
 
-    /// Returns a permit for a connection that has not sent its header yet; `None` if too many connections are
-    /// already waiting.
+    /// Returns a permit for a connection that has not sent its header yet, or `None` if too many connections
+    /// are already waiting.
     pub(super) fn acquire(&self, balancer: IpAddr) -> Option<ConnectionPermit> {
         self.waiting.acquire(balancer)
     }

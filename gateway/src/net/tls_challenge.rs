@@ -57,7 +57,7 @@ impl TlsChallenges {
     }
 }
 
-/// Returns the server name that a challenge validates; `None` for other handshakes.
+/// Returns the server name that a challenge validates, or `None` for other handshakes.
 fn challenged_name(hello: &ClientHello<'_>) -> Option<String> {
     let is_challenge = hello.alpn()?.eq([CHALLENGE_PROTOCOL]);
     hello.server_name().filter(|_| is_challenge).map(str::to_owned)

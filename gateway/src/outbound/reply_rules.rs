@@ -61,7 +61,7 @@ const KNOWN: [(&str, Request); 13] = [
     ("too much mail from", Request::Slow),
 ];
 
-/// Returns what a reply asks for; `None` if no rule matches, so that only its code matters. The configured
+/// Returns what a reply asks for, or `None` if no rule matches, so that only its code matters. The configured
 /// rules in `own` take precedence over the built-in rules, and the first match applies.
 pub(super) fn request_in(reply: &PeerReply, own: &[ReplyRule]) -> Option<Request> {
     let text = reply.to_string().to_lowercase();

@@ -115,7 +115,7 @@ impl AddressFamily {
 }
 
 impl DomainPattern {
-    /// Returns how specific the pattern is for the domain; `None` if it does not match.
+    /// Returns how specific the pattern is for the domain, or `None` if it does not match.
     pub(super) fn specificity(&self, domain: &MailDomain) -> Option<usize> {
         let name = match domain {
             MailDomain::Name(name) => name.as_str(),

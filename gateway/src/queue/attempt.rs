@@ -277,7 +277,7 @@ impl Worker {
         }
     }
 
-    /// Returns when the entry is due again; `None` if all its recipients are final.
+    /// Returns when the entry is due again, or `None` if all its recipients are final.
     fn next_attempt(
         &self,
         claim: &Claim,

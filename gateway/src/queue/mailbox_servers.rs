@@ -20,7 +20,7 @@ pub(super) struct MailboxServers {
 }
 
 impl MailboxServers {
-    /// Returns the server that has the recipient's mailbox; `None` for recipients of other domains.
+    /// Returns the server that has the recipient's mailbox, or `None` for recipients of other domains.
     pub(super) fn destination(&self, recipient: &Recipient) -> Option<&Destination> {
         match (&recipient.target, recipient.address.domain()) {
             (DeliveryTarget::Remote, MailDomain::Name(name)) => self.by_domain.get(name),

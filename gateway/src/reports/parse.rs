@@ -19,7 +19,7 @@ pub enum Report {
     Tls(TlsReport, String),
 }
 
-/// Returns the first report in a message. `None` if there is none that can be read.
+/// Returns the first report in a message. Returns `None` if there is none that can be read.
 pub fn parse(message: &[u8]) -> Option<Report> {
     attachment::files(message).into_iter().find_map(|file| {
         let text = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&file);

@@ -70,7 +70,7 @@ impl MailFilter {
         Ok(follow_ups)
     }
 
-    /// Runs the scripts for one recipient. `None` if the account has just been deleted.
+    /// Runs the scripts for one recipient. Returns `None` if the account has just been deleted.
     async fn decide(
         &self,
         arrival: &AcceptRequest,

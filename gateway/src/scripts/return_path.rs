@@ -88,7 +88,7 @@ async fn store_sender(database: &Database, id: OperationId, sender: String) -> R
     stored.await
 }
 
-/// Returns the id under which the sender for `SRS2=TOKEN` is stored; `None` for any other local part. The
+/// Returns the id under which the sender for `SRS2=TOKEN` is stored, or `None` for any other local part. The
 /// literal `b"return path"` is part of stored ids, so it must not change.
 pub fn stored_sender(local_part: &str) -> Option<OperationId> {
     let (mark, token) = local_part.split_once('=')?;
@@ -104,7 +104,8 @@ pub fn is_marked(local_part: &str) -> bool {
 }
 
 impl ReturnPaths<'_> {
-    /// Returns the address that stands for `sender` in `domain`; `None` for a sender without a domain name.
+    /// Returns the address that stands for `sender` in `domain`, or `None` for a sender without a domain
+    /// name.
     pub fn forward(&self, sender: &SmtpAddress, domain: &DomainName) -> Option<ReturnPath> {
         let MailDomain::Name(host) = sender.domain() else { return None };
         let local = sender.local_part();
@@ -123,7 +124,8 @@ impl ReturnPaths<'_> {
         Some(ReturnPath::Stored(address(&local)?, stored_sender(&local)?))
     }
 
-    /// Returns the sender that a local part stands for; `None` if the hash is wrong or the path has expired.
+    /// Returns the sender that a local part stands for, or `None` if the hash is wrong or the path has
+    /// expired.
     pub fn original(&self, local_part: &str) -> Option<SmtpAddress> {
         let (hash, rest) = local_part.get(5..).filter(|_| is_marked(local_part))?.split_once('=')?;
         if !self.hash(rest, 6).eq_ignore_ascii_case(hash) {

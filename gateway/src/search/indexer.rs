@@ -221,7 +221,7 @@ impl Indexer {
         Ok(())
     }
 
-    /// Returns header text and body text of a message; `None` if they are too long for the index.
+    /// Returns header text and body text of a message, or `None` if they are too long for the index.
     async fn text(
         &self,
         record: &MessageMetadata,

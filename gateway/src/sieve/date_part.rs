@@ -19,8 +19,8 @@ pub(super) fn parse_zone(zone: &str) -> Option<i32> {
     Some(sign * (number / 100 * 60 + number % 100))
 }
 
-/// Returns one date part of `time` in the time zone `zone` (minutes east of UTC); `None` if `part` is not the
-/// name of a date part.
+/// Returns one date part of `time` in the time zone `zone` (minutes east of UTC), or `None` if `part` is not
+/// the name of a date part.
 pub(super) fn date_part(time: Timestamp, zone: i32, part: &str) -> Option<String> {
     let local = Timestamp::from_secs(time.as_secs() + i64::from(zone) * 60);
     let DateTime { day, hour, minute, second } = DateTime::from_timestamp(local);

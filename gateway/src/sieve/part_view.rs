@@ -33,7 +33,7 @@ impl<'m> PartView<'m> {
         self.message.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
 
-    /// Returns the decoded text of a part; `None` if it is not a text part, or if its encoding is unknown.
+    /// Returns the decoded text of a part, or `None` if it is not a text part, or if its encoding is unknown.
     pub(super) fn text(&self, part: usize, octets: usize) -> Option<String> {
         let part = self.structure.parts().get(part).filter(|part| part.kind == Kind::Text)?;
         decoded(part, self.message, octets)

@@ -108,7 +108,7 @@ pub(super) fn decode_characters(source: &str) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Returns the octets of `hex:…` or `unicode:…`; `None` if the text is neither.
+/// Returns the octets of `hex:…` or `unicode:…`, or `None` if the text is neither.
 fn encoded(text: &str) -> Option<Result<Vec<u8>, String>> {
     let (kind, numbers) = text.split_once(':')?;
     let digits = match kind.to_ascii_lowercase().as_str() {

@@ -55,7 +55,7 @@ impl BackupService {
         }))
     }
 
-    /// Returns the time between two automatic backups; `None` if none are made.
+    /// Returns the time between two automatic backups, or `None` if none are made.
     pub(super) fn interval(&self) -> Option<Duration> {
         let seconds = self.0.config.interval_seconds;
         (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))

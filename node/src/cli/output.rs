@@ -108,7 +108,7 @@ impl Output {
     }
 }
 
-/// Returns the width of the terminal; `None` if standard output is a file or a pipe.
+/// Returns the width of the terminal, or `None` if standard output is a file or a pipe.
 fn terminal_width() -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
     (size.ws_col > 0).then_some(size.ws_col.into())

@@ -94,7 +94,7 @@ impl ClusterFolder {
         self.0.join("peers.json")
     }
 
-    /// Loads the node certificate; `None` if the node belongs to no cluster yet.
+    /// Loads the node certificate. Returns `None` if the node belongs to no cluster yet.
     pub fn credentials(&self) -> anyhow::Result<Option<NodeCertificate>> {
         self.load_certificate(&self.node())
     }
@@ -250,7 +250,7 @@ pub(super) fn read_keys(keys: &BTreeMap<u64, String>) -> Result<BTreeMap<NodeId,
     keys.iter().map(|(node, key)| Ok((NodeId(*node), key.parse()?))).collect()
 }
 
-/// Reads a file; `None` if it does not exist. Fails if the file is larger than
+/// Reads a file. Returns `None` if it does not exist. Fails if the file is larger than
 /// [`limits::CLUSTER_FILE_OCTETS`].
 fn read(path: &Path) -> anyhow::Result<Option<Zeroizing<Vec<u8>>>> {
     let within = || format!("reading {}", path.display());

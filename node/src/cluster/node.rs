@@ -375,7 +375,7 @@ impl ClusterNode {
         }
     }
 
-    /// Returns this node's standby state; `None` if the node is not a standby.
+    /// Returns this node's standby state, or `None` if the node is not a standby.
     pub fn standby(&self) -> Option<Arc<Standby>> {
         self.standby.clone()
     }

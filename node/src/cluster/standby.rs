@@ -54,7 +54,7 @@ struct RunningCopy {
     task: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// Returns the owner id for the ownership marker of this standby's own bucket; `None` if the node is in no
+/// Returns the owner id for the ownership marker of this standby's own bucket, or `None` if the node is in no
 /// region.
 pub(crate) fn own_bucket_owner(config: &Config, identity: Identity) -> Option<[u8; 16]> {
     config.cluster.region.as_ref().map(|region| copy_owner(identity.cluster.0, &region.to_string()))

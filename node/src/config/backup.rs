@@ -118,7 +118,7 @@ const BUCKET_SETTINGS: [(&str, &str); 8] = [
 ];
 
 impl BackupSection {
-    /// Returns where backups are stored; `None` if backups are turned off.
+    /// Returns where backups are stored, or `None` if backups are turned off.
     pub fn location(&self) -> Option<BackupLocation> {
         match self.store {
             BackupStore::None => None,

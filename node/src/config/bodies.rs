@@ -181,7 +181,7 @@ impl BodiesSection {
             && below.is_ok_and(|below| below.components().all(|part| part != Component::ParentDir))
     }
 
-    /// Returns the bucket's settings; `None` if bodies are stored in a folder.
+    /// Returns the bucket's settings, or `None` if bodies are stored in a folder.
     pub fn bucket(&self) -> Option<BucketConfig> {
         let kind = match self.store {
             StoreKind::Folder => return None,

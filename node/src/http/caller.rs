@@ -76,7 +76,7 @@ impl Caller {
         }
     }
 
-    /// Returns the caller's account; `None` if the caller uses the admin token.
+    /// Returns the caller's account, or `None` if the caller uses the admin token.
     pub(in crate::http) fn signed_in(&self) -> Option<&Arc<SignedIn>> {
         match self {
             Self::Token => None,

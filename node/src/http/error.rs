@@ -129,7 +129,7 @@ impl From<QueryRejection> for ApiError {
     }
 }
 
-/// Returns the path of the field at which a deserializer has failed with an error `E`; `None` if the error
+/// Returns the path of the field at which a deserializer has failed with an error `E`, or `None` if the error
 /// concerns the whole input.
 fn refused_field<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) -> Option<String> {
     let mut causes = std::iter::successors(Some(rejection), |&cause| cause.source());

@@ -225,7 +225,7 @@ fn changed_values(
     values
 }
 
-/// Returns a value as text; `None` if the value is absent.
+/// Returns a value as text, or `None` if the value is absent.
 fn shown(value: &Value) -> Option<String> {
     match value {
         Value::Null => None,

@@ -144,8 +144,8 @@ struct Selected {
     is_truncated: bool,
 }
 
-/// Reads a range of a file, given as offset and length; `None` if the file does not exist. Usually only that
-/// range is read from the store. A transfer-encoded part of a message must be read in full.
+/// Reads a range of a file, given as offset and length. Returns `None` if the file does not exist. Usually
+/// only that range is read from the store. A transfer-encoded part of a message must be read in full.
 async fn load(
     request: &Request<'_>,
     id: &str,

@@ -128,7 +128,7 @@ impl BlobReader<'_> {
         ids::resolve(self.created, text)?.parse().ok()
     }
 
-    /// Opens a file; `None` if it does not exist.
+    /// Opens a file. Returns `None` if it does not exist.
     pub(super) async fn open(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
         let Some(record) = self.record(id).await? else { return Ok(None) };
         let reader = self.context.store.read(&record).await?;
@@ -165,7 +165,7 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
-    /// Returns the metadata of the message or upload that contains the file; `None` if there is none.
+    /// Returns the metadata of the message or upload that contains the file, or `None` if there is none.
     pub(super) async fn record(&self, id: &BlobId) -> Result<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {

@@ -64,8 +64,8 @@ impl JmapContext {
         self.uploads.acquire(account).await
     }
 
-    /// Returns the permit for another WebSocket of the account; `None` if the account already has the maximum
-    /// number.
+    /// Returns the permit for another WebSocket of the account, or `None` if the account already has the
+    /// maximum number.
     pub(super) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
         self.sockets.of(account).try_acquire_owned().ok()
     }

@@ -23,7 +23,7 @@ fn local(time: Timestamp) -> String {
     format!("{:04}-{:02}-{:02}T{hour:02}:{minute:02}:{second:02}", day.year, day.month, day.day)
 }
 
-/// Reads a `UTCDate` or `Date`; `None` if it is invalid.
+/// Reads a `UTCDate` or `Date`. Returns `None` if it is invalid.
 pub(super) fn parse(text: &str) -> Option<Timestamp> {
     let (day, time) = text.split_once(['T', 't'])?;
     let number = |text: &str| {

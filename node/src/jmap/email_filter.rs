@@ -253,7 +253,7 @@ struct KnownData<'r> {
 }
 
 impl Condition {
-    /// Returns whether the Email matches; `None` if that cannot be decided without searching for texts.
+    /// Returns whether the Email matches, or `None` if that cannot be decided without searching for texts.
     fn matches(&self, position: usize, row: &Row, data: &KnownData<'_>) -> Option<bool> {
         let id = |at: usize| data.rows.mailboxes[at].0;
         let mut unknown = false;

@@ -58,7 +58,7 @@ impl<'s> EmailFinder<'s> {
         Self { store, account, snapshots: HashMap::new() }
     }
 
-    /// Returns the current messages of a mailbox; `None` if it was deleted.
+    /// Returns the current messages of a mailbox, or `None` if it was deleted.
     pub(super) async fn snapshot(&mut self, mailbox: MailboxId) -> Result<Option<Arc<Snapshot>>> {
         if let Some(known) = self.snapshots.get(&mailbox) {
             return Ok(known.clone());

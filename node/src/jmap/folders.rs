@@ -39,7 +39,7 @@ pub(super) fn role(special_use: SpecialUse) -> &'static str {
     }
 }
 
-/// Returns the special use for a role; `None` if that role cannot be assigned to a mailbox.
+/// Returns the special use for a role, or `None` if that role cannot be assigned to a mailbox.
 pub(super) fn special_use(wanted: &str) -> Option<SpecialUse> {
     use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Trash};
     [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)

@@ -32,8 +32,8 @@ pub(super) struct HeaderProperty {
 }
 
 impl HeaderProperty {
-    /// Parses a property; `None` if it does not name a header field. Fails if the form is not allowed for
-    /// that field.
+    /// Parses a property. Returns `None` if it does not name a header field. Fails if the form is not allowed
+    /// for that field.
     pub(super) fn parse(property: &str) -> MethodResult<Option<Self>> {
         let Some(rest) = property.strip_prefix("header:") else { return Ok(None) };
         let invalid = || MethodError::invalid(format!("{property} is not a valid property"));

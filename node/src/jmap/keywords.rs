@@ -19,7 +19,7 @@ pub(super) enum Flag {
 }
 
 impl Flag {
-    /// Parses a keyword, ignoring case; `None` if it is invalid.
+    /// Parses a keyword, ignoring case. Returns `None` if it is invalid.
     pub(super) fn parse(keyword: &str) -> Option<Self> {
         let keyword = keyword.to_ascii_lowercase();
         match SYSTEM.iter().find(|(name, _)| *name == keyword) {
@@ -61,7 +61,7 @@ pub(super) fn to_value(flags: &Flags) -> Value {
     all.into()
 }
 
-/// Reads keywords from JSON; `None` if any keyword is invalid.
+/// Reads keywords from JSON. Returns `None` if any keyword is invalid.
 pub(super) fn from_value(value: &Value) -> Option<Flags> {
     let mut flags = Flags::default();
     for (keyword, is_set) in value.as_object()? {

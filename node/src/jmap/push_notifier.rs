@@ -82,7 +82,7 @@ impl Notifier {
         }
     }
 
-    /// Returns a watch of the account; `None` if too many accounts are watched already.
+    /// Returns a watch of the account, or `None` if too many accounts are watched already.
     async fn watch(&mut self) -> Result<Option<Watch>> {
         let context = &self.context;
         self.watch_permit =

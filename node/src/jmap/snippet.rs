@@ -108,8 +108,8 @@ fn preview(text: &str, words: &[String]) -> Option<String> {
     marked(&text[start..], words, PREVIEW_OCTETS)
 }
 
-/// Returns HTML in which the words are marked; `None` if the text contains none of the words. The HTML is at
-/// most `max` octets long.
+/// Returns HTML in which the words are marked, or `None` if the text contains none of the words. The HTML is
+/// at most `max` octets long.
 fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
     let (mut out, mut rest, mut is_found) = (String::new(), text, false);
     while let Some(character) = rest.chars().next() {

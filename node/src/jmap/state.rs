@@ -85,7 +85,7 @@ impl EmailState {
         out.text()
     }
 
-    /// Decodes a state; `None` if the text is not an Email state.
+    /// Decodes a state. Returns `None` if the text is not an Email state.
     pub(super) fn decode(text: &str) -> Option<Self> {
         let octets = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut from = Reader(octets.strip_prefix(&[EMAIL])?);
@@ -194,7 +194,7 @@ impl MailboxState {
         out.text()
     }
 
-    /// Decodes a state; `None` if the text is not a Mailbox state.
+    /// Decodes a state. Returns `None` if the text is not a Mailbox state.
     pub(super) fn decode(text: &str) -> Option<Self> {
         let octets = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut from = Reader(octets.strip_prefix(&[MAILBOX])?);

@@ -60,7 +60,7 @@ struct Rule {
 }
 
 impl Stored {
-    /// Reads a script; `None` if it was written by another program.
+    /// Reads a script. Returns `None` if it was written by another program.
     fn read(script: &str) -> Option<Self> {
         let first = script.strip_prefix(HEAD)?.lines().next()?;
         serde_json::from_str(first).ok()

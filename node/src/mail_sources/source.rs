@@ -62,8 +62,8 @@ pub(crate) trait MailSource {
     /// Opens the folder with this index in [`Self::folders`] and lists its messages, oldest first.
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>>;
 
-    /// Reads messages of the open folder. Returns one result per message, in order; `None` for a message that
-    /// was deleted after it was listed.
+    /// Reads messages of the open folder. Returns one result per message, in order, or `None` for a message
+    /// that was deleted after it was listed.
     async fn read(
         &mut self,
         messages: &[ListedMessage],

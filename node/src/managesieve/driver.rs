@@ -178,7 +178,8 @@ impl Driver {
         Ok(None)
     }
 
-    /// Carries out a request; `None` if the account was deleted or disabled, or its password has changed.
+    /// Carries out a request. Returns `None` if the account was deleted or disabled, or its password has
+    /// changed.
     async fn request(&mut self, request: ScriptRequest) -> Option<ScriptResult> {
         let directory = &self.context.directory;
         let known = self.account.as_ref()?;

@@ -46,7 +46,7 @@ impl MaildropLocks {
         Self(Arc::new(Inner { held: Mutex::default(), store, holder, drain }))
     }
 
-    /// Acquires the lock; `None` if another session holds it.
+    /// Acquires the lock. Returns `None` if another session holds it.
     pub(super) async fn acquire(&self, account: AccountId) -> Result<Option<MaildropLock>> {
         if !self.0.held.lock().insert(account) {
             return Ok(None);

@@ -13,7 +13,7 @@ pub(crate) async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
     open_section(&config.bodies, &config.server.data, is_alone).await
 }
 
-/// Opens a standby's own bucket or folder; `None` if none is configured.
+/// Opens a standby's own bucket or folder. Returns `None` if none is configured.
 pub(crate) async fn open_own(config: &Config) -> Result<Option<Bucket>> {
     match &config.standby.bodies {
         Some(own) => open_section(own, &config.server.data, false).await.map(Some),

@@ -92,7 +92,7 @@ impl Readiness {
         self.obstacle().is_none()
     }
 
-    /// Returns why the node does not accept new clients; `None` if the node is ready.
+    /// Returns why the node does not accept new clients, or `None` if the node is ready.
     pub fn obstacle(&self) -> Option<Cow<'static, str>> {
         match &*self.inner.phase.lock() {
             Phase::Starting(text) => return Some(text.clone()),

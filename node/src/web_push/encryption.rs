@@ -26,7 +26,7 @@ pub(crate) fn parse_keys(public_key: &str, secret: &str) -> Option<Keys> {
     (keys.0.len() == usize::from(PUBLIC_KEY_OCTETS) && encrypt(&keys, b"").is_some()).then_some(keys)
 }
 
-/// Encrypts a message and returns the request body. `None` if the public key is not on the curve.
+/// Encrypts a message and returns the request body. Returns `None` if the public key is not on the curve.
 pub(super) fn encrypt(keys: &Keys, message: &[u8]) -> Option<Vec<u8>> {
     encrypt_with(&PrivateKey::generate(&ECDH_P256).ok()?, rand::random(), keys, message)
 }

@@ -48,7 +48,7 @@ impl BackupTarget {
     }
 
     /// Opens the newest backup that was taken at or before `at`, or the newest of all if `at` is `None`.
-    /// `NotFound` if there is none.
+    /// Fails with `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
         let times = self.times().await?;
         let found = times.into_iter().rfind(|time| at.is_none_or(|at| time.as_secs() <= at.as_secs()));

@@ -15,8 +15,8 @@ const ATTEMPTS: u32 = 5;
 pub struct BackupLease(Lease);
 
 impl BackupLease {
-    /// Acquires the lease. `Overloaded` if another node holds it. For `node_id` and `single_node`, see
-    /// [`Lease::new`].
+    /// Acquires the lease. Fails with `Overloaded` if another node holds it. For `node_id` and `single_node`,
+    /// see [`Lease::new`].
     pub async fn acquire(db: &Database, node_id: Option<u64>, single_node: bool) -> Result<Self> {
         let mut lease = Lease::new(db.clone(), state::lease(), node_id, single_node);
         for attempt in 1..=ATTEMPTS {

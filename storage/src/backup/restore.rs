@@ -104,8 +104,9 @@ struct Messages<'a> {
 }
 
 impl AccountRestore<'_> {
-    /// Restores what is missing. Can be repeated after an interruption. `NotFound` if the backup does not
-    /// have the account or the mailbox. Two restores of the same account must not run at the same time.
+    /// Restores what is missing. Can be repeated after an interruption. Fails with `NotFound` if the backup
+    /// does not have the account or the mailbox. Two restores of the same account must not run at the same
+    /// time.
     pub async fn run(&self, wish: &RestoreWish) -> Result<RestoreTotals> {
         let (old, found) = self.accounts(&wish.address).await?;
         let is_account_new = found.is_none();

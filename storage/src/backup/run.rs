@@ -78,8 +78,8 @@ impl Selection {
 
 impl BackupRun<'_> {
     /// Makes the backup, then deletes the old backups that the keep rule does not select. Only one backup may
-    /// run at a time: see [`super::BackupLease`]. `Invalid` if the target contains anything other than this
-    /// installation's backups.
+    /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other
+    /// than this installation's backups.
     pub async fn run(&self) -> Result<BackupSummary> {
         let (db, target) = (&self.source.databases.mail, self.target);
         let Some(installation) = identity(db).await? else {

@@ -49,7 +49,7 @@ impl Chunker {
     }
 }
 
-/// Decodes the pairs of a chunk without copying them. `Corrupt` if the keys are not in order.
+/// Decodes the pairs of a chunk without copying them. Fails with `Corrupt` if the keys are not in order.
 pub(super) fn decode_pairs(mut content: Bytes) -> Result<Vec<Pair>> {
     let mut pairs: Vec<Pair> = Vec::new();
     while !content.is_empty() {

@@ -10,9 +10,9 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use crate::types::BodyId;
 
-/// Returns the object that a stored pair refers to, with the object's length if the pair records it. `None`
-/// if the pair refers to no object. Copies of domain keys are left out, because the metadata contains those
-/// keys too.
+/// Returns the object that a stored pair refers to, with the object's length if the pair records it. Returns
+/// `None` if the pair refers to no object. Copies of domain keys are left out, because the metadata contains
+/// those keys too.
 pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
     match key.first() {
         Some(&subspace::SEGMENT) => {

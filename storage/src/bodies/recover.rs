@@ -53,7 +53,7 @@ impl RecoverableBody {
 }
 
 impl BucketRecovery {
-    /// Reads the domain keys. `Corrupt` if they were wrapped with another cluster key.
+    /// Reads the domain keys. Fails with `Corrupt` if they were wrapped with another cluster key.
     pub async fn open(bucket: impl Into<Bucket>, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
         let objects = ObjectClient::new(bucket.into(), Duration::from_secs(10), None);
         let cluster = ClusterKey::new(cluster_key);
@@ -84,7 +84,7 @@ impl BucketRecovery {
             })
     }
 
-    /// Reads a body frame by frame. `NotFound` if its domain's key was erased.
+    /// Reads a body frame by frame. Fails with `NotFound` if its domain's key was erased.
     pub async fn read(
         &self,
         body: &RecoverableBody,

@@ -35,8 +35,8 @@ impl BodyStore {
         tx.set(keys::reference(id, owner), Bytes::new());
     }
 
-    /// Adds a reference to a body, for a caller that holds no other reference to it. `Invalid` if the body
-    /// was already deleted. If the body is deleted before the commit, the commit fails.
+    /// Adds a reference to a body, for a caller that holds no other reference to it. Fails with `Invalid` if
+    /// the body was already deleted. If the body is deleted before the commit, the commit fails.
     pub async fn add_checked_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) -> Result<()> {
         // This read adds a conflict range on the body's record. Garbage collection clears that record when it
         // deletes the body, so a concurrent deletion makes this commit fail.

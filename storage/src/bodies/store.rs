@@ -44,8 +44,8 @@ pub(super) struct Inner {
 }
 
 impl BodyStore {
-    /// Opens the body store, without sending a request to the bucket. `Invalid` if the store was created with
-    /// another cluster key, or if a setting is out of range.
+    /// Opens the body store, without sending a request to the bucket. Fails with `Invalid` if the store was
+    /// created with another cluster key, or if a setting is out of range.
     pub async fn open(
         db: Database,
         bucket: impl Into<Bucket>,

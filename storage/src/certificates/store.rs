@@ -90,7 +90,7 @@ impl CertificateStore {
     }
 
     /// Returns the credentials of an ACME account. `directory` is the URL of the authority's ACME directory.
-    /// `None` if no credentials are stored, or if this cluster key cannot decrypt them.
+    /// Returns `None` if no credentials are stored, or if this cluster key cannot decrypt them.
     pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
         let key = records::account_key(directory);
         let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
@@ -115,7 +115,7 @@ impl CertificateStore {
         self.database.run_idempotent(set).await
     }
 
-    /// Returns the failure of the last order for a certificate; `None` if that order did not fail.
+    /// Returns the failure of the last order for a certificate, or `None` if that order did not fail.
     pub async fn failed_order(&self, id: CertificateId) -> Result<Option<FailedOrder>> {
         let value = self.database.run(async |tx| tx.get(&records::failed_order_key(id)).await).await?;
         value.map(|value| Ok(FailedOrderRecord::decode(&value)?.into())).transpose()
@@ -131,7 +131,7 @@ impl CertificateStore {
         self.database.run_idempotent(set).await
     }
 
-    /// Returns the answer to a challenge; `None` if there is no such challenge.
+    /// Returns the answer to a challenge, or `None` if there is no such challenge.
     pub async fn challenge(&self, challenge: Challenge<'_>) -> Result<Option<ChallengeAnswer>> {
         let (Challenge::Http(text) | Challenge::Tls(text)) = challenge;
         if text.len() > limits::CHALLENGE_OCTETS {

@@ -17,8 +17,8 @@ pub(super) fn seal(cluster_key: &Secret<[u8; 32]>, id: ClusterId, secret: &Secre
     sealed::seal(cluster_key, &context(id), secret.expose())
 }
 
-/// Decrypts the key. `Corrupt` if it was altered, or encrypted with another cluster key or for another
-/// cluster.
+/// Decrypts the key. Fails with `Corrupt` if it was altered, or encrypted with another cluster key or for
+/// another cluster.
 pub(super) fn open(cluster_key: &Secret<[u8; 32]>, id: ClusterId, sealed: &[u8]) -> Result<Secret<Vec<u8>>> {
     sealed::open(cluster_key, &context(id), sealed).ok_or_else(|| {
         Error::Corrupt("CA key of the cluster: altered, or encrypted with another cluster key".into())

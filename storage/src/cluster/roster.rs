@@ -60,8 +60,8 @@ impl Roster {
         Self { database, cluster_key }
     }
 
-    /// Creates the cluster. Does nothing if this cluster exists already; `Exists` if the database holds
-    /// another cluster.
+    /// Creates the cluster. Does nothing if this cluster exists already. Fails with `Exists` if the database
+    /// holds another cluster.
     pub async fn bootstrap(&self, founding: &ClusterBootstrap) -> Result<()> {
         let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = &founding.cluster;
         let sealed_key = ca_key::seal(&self.cluster_key, *id, authority_key);
@@ -104,7 +104,7 @@ impl Roster {
             .await
     }
 
-    /// Returns the region of the Raft voters; `None` if the voters have no region configured.
+    /// Returns the region of the Raft voters, or `None` if the voters have no region configured.
     pub async fn primary_region(&self) -> Result<Option<RegionName>> {
         let value = self.database.run(async |tx| tx.get(&records::primary_region_key()).await).await?;
         Ok(value.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?.map(|record| record.region))
@@ -183,8 +183,8 @@ impl Roster {
     }
 
     /// Adds a node and returns its id. A repeated call with the same token and key returns the same id, so
-    /// that a node can retry after losing the response. `Invalid` if the token is unknown, used up or
-    /// expired.
+    /// that a node can retry after losing the response. Fails with `Invalid` if the token is unknown, used up
+    /// or expired.
     pub async fn add_node(&self, admission: &NewNode, now: Timestamp) -> Result<NodeId> {
         let hash = admission.token.hash();
         let operation = admission_operation(&admission.token, &admission.key);
@@ -199,7 +199,7 @@ impl Roster {
     }
 
     /// Adds a node that needs no token, and returns its id. A repeated call with the same key returns the
-    /// same id. `Invalid` if the node with that key was removed.
+    /// same id. Fails with `Invalid` if the node with that key was removed.
     pub async fn add_trusted_node(&self, new: &TrustedNode, now: Timestamp) -> Result<NodeId> {
         let admit = async |tx: &mut Transaction| {
             if let Some(known) = all(tx).await?.into_iter().find(|node| node.key == new.key) {
@@ -282,7 +282,7 @@ impl Roster {
         self.database.run_idempotent(end).await
     }
 
-    /// Changes a node, and writes it only if something differs. `Invalid` if it was removed.
+    /// Changes a node, and writes it only if something differs. Fails with `Invalid` if it was removed.
     async fn change(&self, id: NodeId, change: impl Fn(&mut Node) + Send + Sync) -> Result<()> {
         let write = async |tx: &mut Transaction| {
             let before = existing(tx, id).await?;

@@ -180,8 +180,8 @@ impl Directory {
     }
 
     /// Marks an account as under a legal hold, or removes the mark. The mark is needed because directory
-    /// transactions cannot read the hold itself, which is in the mail store. `NotFound` if there is no such
-    /// account.
+    /// transactions cannot read the hold itself, which is in the mail store. Fails with `NotFound` if there
+    /// is no such account.
     pub async fn mark_held(&self, id: AccountId, is_held: bool) -> Result<()> {
         let mark = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, id).await?;
@@ -195,8 +195,8 @@ impl Directory {
     }
 
     /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until then, [`Directory::deleted_accounts`] returns the account. `Invalid` if the account is
-    /// under a legal hold (see [`Directory::mark_held`]).
+    /// later. Until then, [`Directory::deleted_accounts`] returns the account. Fails with `Invalid` if the
+    /// account is under a legal hold (see [`Directory::mark_held`]).
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let missing = || Error::NotFound(format!("account {id}").into());
@@ -286,7 +286,8 @@ impl Directory {
 }
 
 /// Writes a new account; on an error, writes nothing. Returns the affected cache keys, except the key for the
-/// domain's list of accounts (`CacheKey::Members`). `NotFound` if the domain was deleted or replaced.
+/// domain's list of accounts (`CacheKey::Members`). Fails with `NotFound` if the domain was deleted or
+/// replaced.
 pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> Result<[CacheKey; 2]> {
     let (id, domain) = (account.id, account.domain);
     if domain_in(tx, account.address.domain()).await? != domain {
@@ -300,9 +301,9 @@ pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
     Ok([touched, CacheKey::Account(id)])
 }
 
-/// Assigns an address of the domain to an account, alias or group, and returns the affected cache key.
-/// `Exists` if an account, alias or group already has the address. If the address is a relay recipient (its
-/// mailbox is on another server), that record is replaced.
+/// Assigns an address of the domain to an account, alias or group, and returns the affected cache key. Fails
+/// with `Exists` if an account, alias or group already has the address. If the address is a relay recipient
+/// (its mailbox is on another server), that record is replaced.
 pub(super) async fn claim_address(
     tx: &mut Transaction,
     domain: DomainId,
@@ -317,7 +318,7 @@ pub(super) async fn claim_address(
     Ok(CacheKey::Address(domain, keys::folded(address.local_part())))
 }
 
-/// Returns the domain of an unused address. `Exists` if the address is an account, alias or group.
+/// Returns the domain of an unused address. Fails with `Exists` if the address is an account, alias or group.
 async fn domain_of_free_address(tx: &mut Transaction, address: &Address) -> Result<DomainId> {
     let domain = domain_in(tx, address.domain()).await?;
     match is_taken(tx.get(&keys::address_of(domain, address)).await?)? {
@@ -368,8 +369,8 @@ pub(super) fn check(account: &Account) -> Result<()> {
     check_targets(&account.address, &account.forward)
 }
 
-/// Checks an alias's targets or an account's forward addresses. `TooLarge` if there are too many;
-/// `Invalid` if they include `from`.
+/// Checks an alias's targets or an account's forward addresses. Fails with `TooLarge` if there are too many,
+/// and with `Invalid` if they include `from`.
 pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     if targets.len() > limits::ALIAS_TARGETS {
         let (is, most) = (targets.len(), limits::ALIAS_TARGETS);

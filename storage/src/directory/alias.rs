@@ -15,7 +15,7 @@ use crate::types::{Address, DomainId, DomainName};
 use crate::{Error, Result};
 
 impl Directory {
-    /// Creates an alias. `Exists` if the address is already an account, alias or group.
+    /// Creates an alias. Fails with `Exists` if the address is already an account, alias or group.
     pub async fn create_alias(&self, alias: &Alias) -> Result<()> {
         check(alias)?;
         self.change(async |tx| {

@@ -45,8 +45,8 @@ impl ApiToken {
 }
 
 impl Directory {
-    /// Stores a token, and removes the account's expired tokens. `Invalid` if the name is not allowed;
-    /// `TooLarge` if the account has too many tokens.
+    /// Stores a token, and removes the account's expired tokens. Fails with `Invalid` if the name is not
+    /// allowed, and with `TooLarge` if the account has too many tokens.
     pub async fn put_api_token(&self, account: AccountId, token: &ApiToken) -> Result<()> {
         check_name(&token.name, "a token")?;
         let value = encode_bounded(token)?;

@@ -129,8 +129,8 @@ pub(super) fn check_name(name: &str, owner: &str) -> Result<()> {
 }
 
 impl Directory {
-    /// Stores a new app password. `Invalid` if the name is not allowed; `TooLarge` if the account has too
-    /// many app passwords.
+    /// Stores a new app password. Fails with `Invalid` if the name is not allowed, and with `TooLarge` if the
+    /// account has too many app passwords.
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
         check_name(&password.name, "an app password")?;
         let value = encode_bounded(&AppPasswordRecord::from(password))?;
@@ -244,7 +244,7 @@ impl Directory {
     }
 
     /// Deletes an app password. All open sessions of the account end. Programs that use other passwords can
-    /// log in again. `NotFound` if there is no such password.
+    /// log in again. Fails with `NotFound` if there is no such password.
     pub async fn delete_app_password(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         self.change(async |tx| {
             let key = keys::app_password(account, id);

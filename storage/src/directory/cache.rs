@@ -111,8 +111,8 @@ impl Cache {
         self.current.read().map_or(Duration::MAX, |at| at.elapsed())
     }
 
-    /// Returns a cached value. `None` if the change log was not read recently, for example because the
-    /// process was suspended.
+    /// Returns a cached value. Returns `None` if the change log was not read recently, for example because
+    /// the process was suspended.
     pub(super) fn get_fresh(&self, key: &CacheKey) -> Option<CachedValue> {
         let is_trusted = self.age() < limits::DIRECTORY_CACHE_TRUSTED;
         self.requests.count(if is_trusted { self.table.get(key) } else { None })

@@ -151,7 +151,7 @@ impl AddressGroup {
     /// Suffix of the local part that addresses a group's owners: `dev-owner@` for `dev@` (RFC 2142 §6).
     pub const OWNERS: &str = "-owner";
 
-    /// Returns the address that reaches the group's owners; `None` if that address would be too long.
+    /// Returns the address that reaches the group's owners, or `None` if that address would be too long.
     pub fn owners_address(&self) -> Option<Address> {
         let local_part = format!("{}{}", self.address.local_part(), Self::OWNERS);
         Address::new(&local_part, self.address.domain().clone()).ok()
@@ -310,7 +310,7 @@ impl Directory {
         Ok(Page { items: groups, next })
     }
 
-    /// Returns the group with this address. `NotFound` if there is none.
+    /// Returns the group with this address. Fails with `NotFound` if there is none.
     pub(super) async fn existing_group(&self, address: &Address) -> Result<AddressGroup> {
         self.group(address).await?.ok_or_else(|| missing(address))
     }
@@ -325,7 +325,7 @@ impl Lookup<'_> {
     }
 }
 
-/// Returns the current state of a group. `NotFound` if it was deleted meanwhile.
+/// Returns the current state of a group. Fails with `NotFound` if it was deleted meanwhile.
 pub(super) async fn group_in(tx: &mut Transaction, group: &AddressGroup) -> Result<AddressGroup> {
     match tx.get(&keys::group(group.domain, group.id)).await? {
         Some(value) => Ok(GroupRecord::decode(&value)?.into()),

@@ -105,8 +105,8 @@ impl MemberToken {
 
 impl Directory {
     /// Adds members, at most [`limits::GROUP_MEMBERS_BATCH`] at once. Existing members are unchanged, except
-    /// that a suspension is lifted. Returns the number of new members. `NotFound` if there is no such group;
-    /// `TooLarge` if a limit is exceeded.
+    /// that a suspension is lifted. Returns the number of new members. Fails with `NotFound` if there is no
+    /// such group, and with `TooLarge` if a limit is exceeded.
     pub async fn add_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
         check_batch(members)?;
         let group = self.existing_group(group).await?;
@@ -232,7 +232,7 @@ impl Directory {
         Ok(self.uncached_source().value(&key).await?.is_some())
     }
 
-    /// Returns the member that a token identifies; `None` if that member has left the group.
+    /// Returns the member that a token identifies, or `None` if that member has left the group.
     pub async fn group_member_by_token(
         &self,
         group: &AddressGroup,

@@ -131,7 +131,7 @@ impl Directory {
         Ok(found)
     }
 
-    /// Deletes a personal alias of an account. `NotFound` for any other alias.
+    /// Deletes a personal alias of an account. Fails with `NotFound` for any other alias.
     pub async fn delete_personal_alias(&self, owner: &Account, address: &Address) -> Result<()> {
         self.change(async |tx| {
             let touched = match address.domain() == owner.address.domain() {

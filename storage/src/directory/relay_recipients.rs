@@ -23,8 +23,8 @@ enum Change {
 
 impl Directory {
     /// Adds recipients to a domain that relays its mail, at most [`limits::RELAY_RECIPIENTS_BATCH`] at once.
-    /// Addresses that exist already stay as they are. Returns the number of new recipients. `Invalid` if an
-    /// address is not in the domain.
+    /// Addresses that exist already stay as they are. Returns the number of new recipients. Fails with
+    /// `Invalid` if an address is not in the domain.
     pub async fn add_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
         self.change_relay_recipients(domain, addresses, Change::Add).await
     }

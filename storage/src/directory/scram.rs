@@ -54,7 +54,7 @@ impl Account {
 
 impl Directory {
     /// Returns the salt of a login name. The salt is the same for all passwords of an account, and does not
-    /// depend on whether the account exists. `None` if no cluster key is set.
+    /// depend on whether the account exists. Returns `None` if no cluster key is set.
     pub async fn scram_salt(&self, login: &str) -> Result<Option<[u8; 16]>> {
         Ok(self.salt(&self.canonical_login(login).await?))
     }
@@ -71,7 +71,7 @@ impl Directory {
     }
 
     /// Encrypts the SCRAM keys of a password. `stored_hash` is the password's hash as the directory stores
-    /// it. `None` if no cluster key is set.
+    /// it. Returns `None` if no cluster key is set.
     pub fn seal_scram_keys(
         &self,
         address: &Address,
@@ -88,7 +88,7 @@ impl Directory {
         Some(ScramKeys { password: short_hash(stored_hash), sealed })
     }
 
-    /// Decrypts the keys of a password. `None` if the keys were encrypted for another installation or
+    /// Decrypts the keys of a password. Returns `None` if the keys were encrypted for another installation or
     /// address.
     pub fn open_scram_keys(&self, address: &Address, keys: &ScramKeys) -> Option<ScramVerifier> {
         let opened = sealed::open(self.shared.cluster_key.get()?, &context(address), &keys.sealed)?;

@@ -67,7 +67,7 @@ impl Directory {
         }
     }
 
-    /// Returns the text of a script; `None` if its owner has none with that name.
+    /// Returns the text of a script, or `None` if its owner has none with that name.
     pub async fn script(&self, owner: impl Into<ScriptOwner>, name: &str) -> Result<Option<String>> {
         let value = self.shared.database.begin().get_snapshot(&keys::script(owner.into(), name)).await?;
         value.map(|value| ScriptRecord::decode(&value).map(|record| record.text)).transpose()
@@ -88,8 +88,8 @@ impl Directory {
         scripts.iter().map(entry).collect()
     }
 
-    /// Stores a script, replacing any script with the same name. `Invalid` if the name is not allowed;
-    /// `TooLarge` if the text is too long or there are too many scripts.
+    /// Stores a script, replacing any script with the same name. Fails with `Invalid` if the name is not
+    /// allowed, and with `TooLarge` if the text is too long or there are too many scripts.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
         check_name(&script.name)?;
         let (owner, record) = (owner.into(), encode_bounded(&ScriptRecord { text: script.text.clone() })?);
@@ -108,14 +108,14 @@ impl Directory {
         .await
     }
 
-    /// Makes a script the active one; with `None`, no script is active. `NotFound` if there is no such
-    /// script.
+    /// Makes a script the active one; with `None`, no script is active. Fails with `NotFound` if there is no
+    /// such script.
     pub async fn activate_script(&self, account: AccountId, name: Option<&str>) -> Result<()> {
         self.activate(account.into(), keys::active_script(account), name).await
     }
 
     /// Chooses a domain's active script for one stage: before or after the scripts of the domain's accounts.
-    /// With `None`, no script runs at that stage. `NotFound` if there is no such script.
+    /// With `None`, no script runs at that stage. Fails with `NotFound` if there is no such script.
     pub async fn activate_domain_script(
         &self,
         domain: DomainId,
@@ -141,7 +141,8 @@ impl Directory {
         .await
     }
 
-    /// Deletes a script. `NotFound` if there is no such script; `Invalid` if it is active.
+    /// Deletes a script. Fails with `NotFound` if there is no such script, and with `Invalid` if it is
+    /// active.
     pub async fn delete_script(&self, owner: impl Into<ScriptOwner>, name: &str) -> Result<()> {
         let owner = owner.into();
         self.change(async |tx| {

@@ -133,8 +133,8 @@ impl Directory {
         record.map(|record| self.shared.open_factor(account, &record)).transpose()
     }
 
-    /// Stores a new secret, replacing any unconfirmed secret. `Exists` if the account has a confirmed second
-    /// factor; `Invalid` while a node runs a release that does not support second factors.
+    /// Stores a new secret, replacing any unconfirmed secret. Fails with `Exists` if the account has a
+    /// confirmed second factor; `Invalid` while a node runs a release that does not support second factors.
     pub async fn start_second_factor(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Result<()> {
         let record = SecondFactorRecord {
             secret: self.shared.seal_secret(account, secret),
@@ -180,7 +180,7 @@ impl Directory {
         .await
     }
 
-    /// Removes the second factor. `NotFound` if there is none.
+    /// Removes the second factor. Fails with `NotFound` if there is none.
     pub async fn remove_second_factor(&self, account: AccountId) -> Result<()> {
         self.change(async |tx| {
             if stored(tx, account).await?.is_none() {

@@ -75,7 +75,7 @@ impl Directory {
     }
 
     /// Like [`Directory::open_with`], but does not wait for the database. Until the database answers, lookups
-    /// read the local replica. `Unavailable` if there is no readable replica.
+    /// read the local replica. Fails with `Unavailable` if there is no readable replica.
     pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
         let replica = database.local_replica();
         let replica =
@@ -118,7 +118,8 @@ impl Directory {
         Self { shared: self.shared.clone(), precondition }
     }
 
-    /// Returns the version of the latest change in the local replica; `None` if there is no readable replica.
+    /// Returns the version of the latest change in the local replica, or `None` if there is no readable
+    /// replica.
     pub async fn replica_version(&self) -> Option<u64> {
         let stamp = self.shared.database.local_replica()?.get(&keys::latest()).await.ok()?;
         Some(change_log::version_of(change_log::stamp(stamp)))
@@ -258,7 +259,7 @@ fn number(value: &[u8]) -> Result<u64> {
     Ok(u64::from_be_bytes(octets))
 }
 
-/// Encodes a record. `TooLarge` if it exceeds the limit.
+/// Encodes a record. Fails with `TooLarge` if it exceeds the limit.
 pub(super) fn encode_bounded<R: Record>(record: &R) -> Result<bytes::Bytes> {
     let value = record.encode();
     if value.len() > limits::DIRECTORY_RECORD_OCTETS {

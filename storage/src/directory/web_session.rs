@@ -101,8 +101,8 @@ impl Directory {
         Ok(sessions)
     }
 
-    /// Ends all mail client sessions of the account, and all its browser sessions except `kept`. `NotFound`
-    /// if there is no such account.
+    /// Ends all mail client sessions of the account, and all its browser sessions except `kept`. Fails with
+    /// `NotFound` if there is no such account.
     pub async fn end_sessions(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
         let kept = kept.map(|id| keys::web_session(account, id));
         self.change(async |tx| {

@@ -77,7 +77,7 @@ pub(crate) async fn count(tx: &mut Transaction) -> Result<u64> {
 }
 
 impl PendingSkip {
-    /// Returns the allocator's pending work; `None` if it has handled all losses.
+    /// Returns the allocator's pending work, or `None` if it has handled all losses.
     pub(crate) async fn of(tx: &mut Transaction, who: IdAllocator) -> Result<Option<Self>> {
         let losses = count(tx).await?;
         if losses == 0 {

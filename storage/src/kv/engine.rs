@@ -189,15 +189,15 @@ pub trait Engine: Send + Sync + 'static {
         limits::TRANSACTION_LIFETIME
     }
 
-    /// Returns this node's local replica, for callers that accept stale data. `None` if the node has no
-    /// readable replica.
+    /// Returns this node's local replica, for callers that accept stale data. Returns `None` if the node has
+    /// no readable replica.
     fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
         None
     }
 
-    /// Scans all pairs at a version that includes every commit acknowledged before this call. `None` if this
-    /// engine or node cannot keep a version for the duration of a scan. The caller must then use ordinary
-    /// transactions instead.
+    /// Scans all pairs at a version that includes every commit acknowledged before this call. Returns `None`
+    /// if this engine or node cannot keep a version for the duration of a scan. The caller must then use
+    /// ordinary transactions instead.
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         Ok(None)
     }

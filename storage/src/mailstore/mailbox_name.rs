@@ -86,7 +86,7 @@ impl MailboxName {
     }
 
     /// Returns this name after `from` was renamed to `to`. `from` must be this name or one of its superiors.
-    /// `Invalid` if this name does not start with `from`, or if the result exceeds a limit.
+    /// Fails with `Invalid` if this name does not start with `from`, or if the result exceeds a limit.
     pub fn renamed(&self, from: &Self, to: &Self) -> Result<Self> {
         match self.0.strip_prefix(&*from.0) {
             Some(rest) => format!("{}{rest}", to.0).parse(),

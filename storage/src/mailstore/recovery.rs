@@ -52,8 +52,8 @@ impl MailStore {
         Ok(())
     }
 
-    /// Returns the number of the first recorded data loss after loss number `losses`. `None` if no recovery
-    /// has recorded UIDNEXT of all mailboxes since.
+    /// Returns the number of the first recorded data loss after loss number `losses`. Returns `None` if no
+    /// recovery has recorded UIDNEXT of all mailboxes since.
     pub(crate) async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
         at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
     }

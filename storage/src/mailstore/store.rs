@@ -108,7 +108,8 @@ impl MailStore {
     }
 
     /// Returns the node's shared view of the mailbox, current as of this call. Keep it while the mailbox is
-    /// selected. `NotFound` if the mailbox does not exist; `Overloaded` if too many mailboxes are open.
+    /// selected. Fails with `NotFound` if the mailbox does not exist, and with `Overloaded` if too many
+    /// mailboxes are open.
     pub async fn open(&self, account: AccountId, mailbox: MailboxId) -> Result<Arc<View>> {
         let mailbox = MailboxKey { account, mailbox };
         self.inner.views.open(mailbox).await
@@ -137,7 +138,7 @@ impl MailStore {
         QuotaHeadroom::read(&mut tx, account, domain, limits).await?.reserve(octets)
     }
 
-    /// Returns the account's domain. `NotFound` if the mail store does not have the account.
+    /// Returns the account's domain. Fails with `NotFound` if the mail store does not have the account.
     pub(super) async fn domain(&self, tx: &mut Transaction, account: AccountId) -> Result<DomainId> {
         if let Some(domain) = self.inner.domains.get(&account) {
             return Ok(domain);

@@ -78,8 +78,8 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
     .await
 }
 
-/// Lets a retired installation serve again. `Invalid` if it was not retired. The caller must know that the
-/// new installation has never served clients, or accept the loss of whatever it has received.
+/// Lets a retired installation serve again. Fails with `Invalid` if it was not retired. The caller must know
+/// that the new installation has never served clients, or accept the loss of whatever it has received.
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
         if left(tx).await?.is_none() {

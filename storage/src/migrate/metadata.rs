@@ -84,9 +84,9 @@ pub struct MetadataMigration {
 
 impl MetadataMigration {
     /// Takes over the target from earlier runs. `source` is `None` while the source's metadata cannot be
-    /// read, in which case only objects can be copied. `Invalid` if the target contains data that this
-    /// migration did not write. Also `Invalid` if the source is empty, was migrated elsewhere, or is itself
-    /// the target of an unfinished migration.
+    /// read, in which case only objects can be copied. Fails with `Invalid` if the target contains data that
+    /// this migration did not write. Also `Invalid` if the source is empty, was migrated elsewhere, or is
+    /// itself the target of an unfinished migration.
     pub async fn begin(
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
@@ -217,8 +217,8 @@ impl MetadataMigration {
         }
     }
 
-    /// Repeats passes until one finds no difference, and returns the result of that pass. `Invalid` if the
-    /// source keeps changing.
+    /// Repeats passes until one finds no difference, and returns the result of that pass. Fails with
+    /// `Invalid` if the source keeps changing.
     pub async fn copy_until_equal(
         &mut self,
         watcher: &(dyn Fn(&PassProgress) + Send + Sync),
@@ -244,9 +244,9 @@ impl MetadataMigration {
         Side::Source.retry(async || source.run(async |tx| heartbeats(tx).await).await).await
     }
 
-    /// Marks the source durably as migrated to `to`. From then on no server starts on the source. `Invalid`
-    /// if a heartbeat has changed since `seen` was read; the heartbeats are compared in the transaction that
-    /// writes the marker.
+    /// Marks the source durably as migrated to `to`. From then on no server starts on the source. Fails with
+    /// `Invalid` if a heartbeat has changed since `seen` was read; the heartbeats are compared in the
+    /// transaction that writes the marker.
     pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
         self.carry_clocks().await?;
         let mark = SourceMarker { filling: self.filling.id, to: to.to_owned() };
@@ -329,8 +329,8 @@ impl MetadataMigration {
     }
 }
 
-/// Returns the bucket owner that the source records, and the marker of an earlier migration, if any.
-/// `Invalid` if the source is itself the target of an unfinished migration.
+/// Returns the bucket owner that the source records, and the marker of an earlier migration, if any. Fails
+/// with `Invalid` if the source is itself the target of an unfinished migration.
 async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 16]>, Option<SourceMarker>)> {
     let id = identity(&source.mail).await?;
     source

@@ -30,7 +30,7 @@ impl Identity {
     }
 }
 
-/// Returns the owner that this metadata records; `None` if no server has used it yet.
+/// Returns the owner that this metadata records, or `None` if no server has used it yet.
 pub async fn identity(db: &Database) -> Result<Option<Identity>> {
     db.run(async |tx| Ok(ExpectedOwner::known(tx).await?.map(Identity))).await
 }

@@ -248,7 +248,7 @@ impl Queue {
     }
 }
 
-/// Returns the entry's header; `NotFound` if the claim is no longer valid.
+/// Returns the entry's header. Fails with `NotFound` if the claim is no longer valid.
 async fn claimed_header(tx: &mut Transaction, claim: &Claim) -> Result<EntryHeader> {
     let head = entry::head(tx, claim.entry.id).await?;
     if head.claim == Some(claim.incarnation) && head.epoch == claim.epoch {

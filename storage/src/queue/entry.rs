@@ -211,7 +211,7 @@ pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; SIGNALS as usi
     Ok(signals)
 }
 
-/// Reads the entry's header with a conflict range. `NotFound` if there is no such entry.
+/// Reads the entry's header with a conflict range. Fails with `NotFound` if there is no such entry.
 pub(super) async fn head(tx: &mut Transaction, id: QueueId) -> Result<EntryHeader> {
     match tx.get(&head_key(id)).await? {
         Some(value) => EntryHeader::decode(&value),
@@ -258,7 +258,7 @@ pub(super) async fn payload(tx: &mut Transaction, id: QueueId) -> Result<Bytes> 
     Ok(payload.freeze())
 }
 
-/// Writes the payload and replaces any earlier payload. `TooLarge` if the payload exceeds
+/// Writes the payload and replaces any earlier payload. Fails with `TooLarge` if the payload exceeds
 /// [`QUEUE_PAYLOAD_OCTETS`].
 pub(super) fn set_payload(tx: &mut Transaction, id: QueueId, payload: &Bytes, is_new: bool) -> Result<()> {
     if payload.len() > QUEUE_PAYLOAD_OCTETS {

@@ -119,14 +119,14 @@ impl Queue {
 
     /// Adds an entry with a reference to its body. The transaction must also commit the body, or hold another
     /// reference to it. Once the transaction commits, Sterna is responsible for the delivery (invariant I3,
-    /// docs/architecture.md). `TooLarge` if the payload is too long.
+    /// docs/architecture.md). Fails with `TooLarge` if the payload is too long.
     pub fn put(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         EntryHeader::of(entry).replace(tx, entry.id, None);
         self.inner.bodies.add_reference(tx, entry.body, Owner::Queue(entry.id));
         entry::set_payload(tx, entry.id, &entry.payload, true)
     }
 
-    /// Returns an entry. `NotFound` if there is none.
+    /// Returns an entry. Fails with `NotFound` if there is none.
     pub async fn entry(&self, id: QueueId) -> Result<ListedEntry> {
         let mut tx = self.inner.db.begin();
         let head = entry::head(&mut tx, id).await?;
@@ -171,12 +171,12 @@ impl Queue {
     }
 
     /// Puts the entry on hold, which stops further delivery attempts. A worker that has claimed it finishes
-    /// its attempt first. `NotFound` if there is no such entry.
+    /// its attempt first. Fails with `NotFound` if there is no such entry.
     pub async fn hold(&self, id: QueueId) -> Result<()> {
         self.set_held(id, true).await
     }
 
-    /// Releases an entry from hold; its schedule continues. `NotFound` if there is no such entry.
+    /// Releases an entry from hold; its schedule continues. Fails with `NotFound` if there is no such entry.
     pub async fn release(&self, id: QueueId) -> Result<()> {
         self.set_held(id, false).await
     }
@@ -189,8 +189,8 @@ impl Queue {
         self.change(id, set).await
     }
 
-    /// Makes the entry due at `now`, unless a worker has claimed it. `NotFound` if there is no such entry,
-    /// `Invalid` if it is on hold.
+    /// Makes the entry due at `now`, unless a worker has claimed it. Fails with `NotFound` if there is no
+    /// such entry, and with `Invalid` if it is on hold.
     pub async fn retry_now(&self, id: QueueId, now: Timestamp) -> Result<()> {
         let due_now = |head: &mut EntryHeader| {
             if head.held {
@@ -205,7 +205,8 @@ impl Queue {
     }
 
     /// Replaces the entry's payload with the result of `rewrite`, and makes the entry due at `now`. An entry
-    /// on hold stays on hold. `NotFound` if there is no such entry, `Invalid` while a worker has claimed it.
+    /// on hold stays on hold. Fails with `NotFound` if there is no such entry, `Invalid` while a worker has
+    /// claimed it.
     pub async fn rewrite(
         &self,
         id: QueueId,
@@ -227,9 +228,9 @@ impl Queue {
         rewritten.await
     }
 
-    /// Deletes the entry, without delivery or report. A worker that has claimed it loses its claim.
-    /// `NotFound` if there is no such entry. The body of an unreadable entry stays stored, since only the
-    /// unreadable header contains the body's id.
+    /// Deletes the entry, without delivery or report. A worker that has claimed it loses its claim. Fails
+    /// with `NotFound` if there is no such entry. The body of an unreadable entry stays stored, since only
+    /// the unreadable header contains the body's id.
     pub async fn cancel(&self, id: QueueId) -> Result<()> {
         let cancelled = self.inner.db.run_once(OperationId::random(), async |tx| {
             match entry::head(tx, id).await {

@@ -53,12 +53,12 @@ impl Group {
             || self.wait_applied(|progress| progress.version >= version).await.is_some()
     }
 
-    /// Reads a key on this member only. `None` if it lags.
+    /// Reads a key on this member only. Returns `None` if it lags.
     pub(super) async fn get_local(&self, at: Version, key: &[u8]) -> Result<Option<Option<Bytes>>> {
         if self.wait_for_version(at).await { self.state.store().get(at, key).map(Some) } else { Ok(None) }
     }
 
-    /// Reads a range on this member only. `None` if it lags.
+    /// Reads a range on this member only. Returns `None` if it lags.
     pub(super) async fn range_local(
         &self,
         at: Version,
@@ -72,7 +72,7 @@ impl Group {
         }
     }
 
-    /// Returns a read version after this member has applied it. `None` if it lags.
+    /// Returns a read version after this member has applied it. Returns `None` if it lags.
     pub(super) fn read_version_local(&self) -> BoxFuture<'_, Result<Option<Version>>> {
         let route = self.route.clone();
         let round = move || {

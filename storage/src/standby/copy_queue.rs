@@ -118,7 +118,8 @@ impl CopyQueue {
         }
     }
 
-    /// Returns the next object to copy. `None` if each object is already being copied or waits for a retry.
+    /// Returns the next object to copy. Returns `None` if each object is already being copied or waits for a
+    /// retry.
     pub(super) fn next(&self) -> Option<Wanted> {
         let (mut waiting, now) = (self.waiting.lock(), Instant::now());
         let is_due =

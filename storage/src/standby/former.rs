@@ -27,9 +27,9 @@ pub struct FormerPrimary {
 
 impl FormerPrimary {
     /// Opens the databases of the stopped node, and the bucket of its region. `now` is the mail store of this
-    /// installation. `Invalid` if this installation has recorded no data loss since the node was in the
-    /// cluster. Also `Invalid` if the recovery from that loss ran on a software release that did not record
-    /// each mailbox's UIDNEXT.
+    /// installation. Fails with `Invalid` if this installation has recorded no data loss since the node was
+    /// in the cluster. Also `Invalid` if the recovery from that loss ran on a software release that did not
+    /// record each mailbox's UIDNEXT.
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,

@@ -36,7 +36,8 @@ pub struct Rehearsal {
     pub damaged: Vec<(BodyId, String)>,
 }
 
-/// Compares metadata and bodies, and reads some bodies. `Unavailable` if the bucket does not answer.
+/// Compares metadata and bodies, and reads some bodies. Fails with `Unavailable` if the bucket does not
+/// answer.
 pub async fn rehearse(data: RehearsedData<'_>) -> Result<Rehearsal> {
     let RehearsedData { metadata, bucket, records, cluster_key } = data;
     let database = read_replica(metadata);

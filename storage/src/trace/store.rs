@@ -83,7 +83,7 @@ impl TraceStore {
         add.await
     }
 
-    /// Returns the steps of a message, in order. `NotFound` if there are none.
+    /// Returns the steps of a message, in order. Fails with `NotFound` if there are none.
     pub async fn steps(&self, id: QueueId) -> Result<Vec<Step>> {
         let options = RangeOptions {
             snapshot: true,

@@ -21,7 +21,7 @@ pub struct Day {
 }
 
 impl Day {
-    /// Returns the day; `None` if it does not exist.
+    /// Returns the day, or `None` if it does not exist.
     pub fn new(year: i32, month: u8, day: u8) -> Option<Self> {
         ((1..=12).contains(&month) && (1..=days_in_month(year, month)).contains(&day)).then_some(Self {
             year,

@@ -67,7 +67,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens and recovers the log. Cuts off a torn tail; `Corrupt` if synced data is lost.
+    /// Opens and recovers the log. Cuts off a torn tail. Fails with `Corrupt` if synced data is lost.
     pub fn open(config: Config) -> Result<Self> {
         let Config { folder, segment_octets, first_required: first_needed, files, on_fatal } = config;
         files.create_folder(&folder)?;
@@ -138,7 +138,7 @@ impl Log {
     }
 
     /// Reads entries from the start of the range until their payloads total `octets`. Always reads at least
-    /// one entry. `NotFound` for entries that were purged or are not written yet.
+    /// one entry. Fails with `NotFound` for entries that were purged or are not written yet.
     pub fn read(&self, range: RangeInclusive<u64>, octets: usize) -> Result<Vec<Entry>> {
         let mut entries = Vec::new();
         let mut total = 0;

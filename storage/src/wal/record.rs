@@ -72,7 +72,7 @@ pub struct Header {
 }
 
 impl Header {
-    /// Reads a header without checking it; `None` if there are too few octets.
+    /// Reads a header without checking it. Returns `None` if there are too few octets.
     pub fn read(octets: &[u8]) -> Option<Self> {
         let (octets, _) = octets.split_first_chunk::<HEADER_OCTETS>()?;
         let u32_at =

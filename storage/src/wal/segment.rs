@@ -29,7 +29,7 @@ pub fn path(folder: &Path, first_index: u64) -> PathBuf {
     folder.join(format!("{first_index:020}{SUFFIX}"))
 }
 
-/// Returns the index of the first entry from a file name; `None` if the name is not that of a segment.
+/// Returns the index of the first entry from a file name, or `None` if the name is not that of a segment.
 pub fn first_index_of(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(SUFFIX)?;
     (digits.len() == 20).then(|| digits.parse().ok())?

@@ -43,7 +43,8 @@ pub(super) struct RecordLocation {
 }
 
 impl SegmentList {
-    /// Returns the location of an entry's record. `NotFound` if it was purged or is not written yet.
+    /// Returns the location of an entry's record. Fails with `NotFound` if it was purged or is not written
+    /// yet.
     pub(super) fn locate(&self, index: u64) -> Result<RecordLocation> {
         let missing = || Error::NotFound(format!("log entry {index}").into());
         let after = self.list.partition_point(|segment| segment.first_index <= index);
@@ -61,7 +62,7 @@ impl SegmentList {
 }
 
 impl RecordLocation {
-    /// Reads the entry. `Corrupt` if a different record is at this location.
+    /// Reads the entry. Fails with `Corrupt` if a different record is at this location.
     pub(super) fn read(&self) -> Result<Entry> {
         let Self { index, begin, end, .. } = *self;
         let mut octets = vec![0; (end - begin) as usize];

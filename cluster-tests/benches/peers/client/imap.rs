@@ -176,7 +176,7 @@ impl Imap {
     }
 }
 
-/// Returns the length of the literal that follows this line; `None` if there is none.
+/// Returns the length of the literal that follows this line, or `None` if there is none.
 fn literal(line: &[u8]) -> Option<usize> {
     let line = line.strip_suffix(b"}")?;
     let open = line.iter().rposition(|octet| *octet == b'{')?;

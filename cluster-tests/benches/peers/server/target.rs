@@ -40,7 +40,7 @@ pub(crate) trait Server: Sync {
         vec![self.ports()]
     }
 
-    /// Returns the number of PUT requests to the server's bucket so far; `None` if it has no bucket.
+    /// Returns the number of PUT requests to the server's bucket so far, or `None` if it has no bucket.
     fn puts(&self) -> Option<u64> {
         None
     }

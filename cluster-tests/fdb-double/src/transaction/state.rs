@@ -70,7 +70,7 @@ impl State {
         }
     }
 
-    /// Returns why the transaction cannot be used; `None` if it can.
+    /// Returns why the transaction cannot be used, or `None` if it can.
     pub(crate) fn refusal(&self) -> Option<Code> {
         let committing = self.committing.then_some(errors::USED_DURING_COMMIT);
         self.dead.or(self.deferred).or(committing)

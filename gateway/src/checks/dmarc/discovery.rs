@@ -19,7 +19,7 @@ pub(super) struct AppliedPolicy {
 /// The records found at a domain and at its parent domains, each with its domain name.
 type Walk = Vec<(String, Record)>;
 
-/// Returns the policy for mail from a domain; `None` if DMARC does not apply.
+/// Returns the policy for mail from a domain, or `None` if DMARC does not apply.
 pub(super) async fn policy(resolver: &Resolver, domain: &str) -> Result<Option<AppliedPolicy>, LookupError> {
     // Usually the domain has its own record, so its parent domains need no lookup.
     if let Some(record) = record_at(resolver, domain).await? {

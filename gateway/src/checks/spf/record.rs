@@ -103,7 +103,7 @@ impl Record {
     }
 }
 
-/// Splits `name=value`; `None` if the term is a directive.
+/// Splits `name=value`. Returns `None` if the term is a directive.
 fn modifier(term: &str) -> Option<(&str, &str)> {
     let (name, value) = term.split_once('=')?;
     let is_name = name.starts_with(|one: char| one.is_ascii_alphabetic())

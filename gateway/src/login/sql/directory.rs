@@ -50,7 +50,7 @@ impl SqlDirectory {
         &self.config.domains
     }
 
-    /// Returns the account's hash; `None` if the query returns no row or a NULL value. Fails if no server
+    /// Returns the account's hash, or `None` if the query returns no row or a NULL value. Fails if no server
     /// answers the query.
     pub(in crate::login) async fn hash(&self, address: &Address) -> Result<Hash, PasswordError> {
         let Ok(Ok(_permit)) = timeout(limits::SQL_TIMEOUT, self.permits.acquire()).await else {

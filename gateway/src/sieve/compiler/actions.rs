@@ -12,7 +12,7 @@ type Result<T> = std::result::Result<T, ScriptError>;
 
 const FLAGS: [&str; 2] = ["imap4flags", "imapflags"];
 
-/// Checks an action; `None` if no action has this name.
+/// Checks an action. Returns `None` if no action has this name.
 pub(super) fn action(scope: &Scope, node: &Node) -> Result<Option<Command>> {
     let mut arguments = Arguments::new(node);
     let found = match node.name.as_str() {

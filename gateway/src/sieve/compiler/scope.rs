@@ -132,7 +132,7 @@ impl Scope {
         sources.iter().map(|source| self.text(arguments, source)).collect()
     }
 
-    /// Reads the string that follows a tag; `None` if the tag is absent.
+    /// Reads the string that follows a tag. Returns `None` if the tag is absent.
     pub(super) fn tagged_text(
         &self,
         arguments: &mut Arguments<'_>,

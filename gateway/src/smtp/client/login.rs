@@ -49,7 +49,7 @@ impl ClientLogin {
         Some((Self { responses: responses.into_iter() }, command))
     }
 
-    /// Returns the response to a challenge; `None` if the mechanism has no further response.
+    /// Returns the response to a challenge, or `None` if the mechanism has no further response.
     pub(super) fn respond(&mut self) -> Option<String> {
         self.responses.next()
     }

@@ -197,7 +197,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns the message and the rest of the input; `None` if the message did not end.
+    /// Returns the message and the rest of the input, or `None` if the message did not end.
     fn decode(endings: LineEndings, wire: &[u8], splits: &[usize]) -> Option<(Vec<u8>, Vec<u8>)> {
         let mut decoder = DataDecoder::for_data(endings);
         let mut message = Vec::new();

@@ -75,7 +75,7 @@ impl fmt::Display for PeerReply {
 }
 
 impl ReplyParser {
-    /// Consumes lines from `input` until the reply is complete; `None` if more input is needed.
+    /// Consumes lines from `input` until the reply is complete. Returns `None` if more input is needed.
     pub fn parse(&mut self, input: &mut BytesMut) -> Result<Option<PeerReply>, ReplyError> {
         while let Some(end) = memchr::memchr(b'\n', input) {
             let line = input.split_to(end);

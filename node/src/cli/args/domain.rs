@@ -245,7 +245,7 @@ pub enum StsChoice {
 }
 
 impl StsChoice {
-    /// Returns the mode; `None` for no policy.
+    /// Returns the mode, or `None` for no policy.
     pub fn mode(self) -> Option<StsMode> {
         match self {
             Self::Off => None,
@@ -269,7 +269,7 @@ pub enum FailureChoice {
 }
 
 impl FailureChoice {
-    /// Returns the action; `None` for the server's setting.
+    /// Returns the action, or `None` for the server's setting.
     pub fn action(self) -> Option<FailureAction> {
         match self {
             Self::Default => None,
@@ -294,7 +294,7 @@ pub enum ListedChoice {
 }
 
 impl ListedChoice {
-    /// Returns the action; `None` for the server's setting.
+    /// Returns the action, or `None` for the server's setting.
     pub fn action(self) -> Option<ListedAction> {
         match self {
             Self::Default => None,

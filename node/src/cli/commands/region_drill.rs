@@ -51,7 +51,7 @@ impl ApiCommands {
     }
 }
 
-/// Returns the age in seconds of the oldest data that a promotion would lose; `None` if the copy of the
+/// Returns the age in seconds of the oldest data that a promotion would lose, or `None` if the copy of the
 /// metadata or of the bodies was never complete.
 fn oldest_loss(drill: &DrillView) -> Option<u64> {
     let bodies = if drill.has_own_bodies { drill.bodies_age_seconds? } else { 0 };

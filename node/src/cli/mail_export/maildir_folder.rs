@@ -154,8 +154,8 @@ impl MaildirFolder {
         Ok(letters.into_iter().collect())
     }
 
-    /// Returns the letter of a keyword; `None` if the folder has too many keywords. A new keyword is stored
-    /// before its first use.
+    /// Returns the letter of a keyword, or `None` if the folder has too many keywords. A new keyword is
+    /// stored before its first use.
     fn keyword(&mut self, keyword: &str) -> anyhow::Result<Option<char>> {
         let place = match self.keywords.iter().position(|known| known.eq_ignore_ascii_case(keyword)) {
             Some(place) => place,

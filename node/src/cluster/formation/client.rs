@@ -27,7 +27,7 @@ pub(in crate::cluster) enum AskError {
     OtherSecret,
 }
 
-/// Returns the cluster of the node at `address`; `None` if it has none yet.
+/// Returns the cluster of the node at `address`, or `None` if it has none yet.
 pub(in crate::cluster) async fn cluster_of(
     address: &NodeAddress,
     secret: &ClusterSecret,

@@ -18,8 +18,8 @@ impl ApiState {
         Json(WithPropagation { what, in_force: self.in_force().await })
     }
 
-    /// Returns which nodes have applied the latest directory change; `None` if this server is not part of a
-    /// cluster.
+    /// Returns which nodes have applied the latest directory change, or `None` if this server is not part of
+    /// a cluster.
     pub(in crate::http) async fn in_force(&self) -> Option<PropagationView> {
         let membership = self.cluster.as_ref()?;
         let begun = Instant::now();

@@ -23,7 +23,7 @@ impl<'a> TraceScope<'a> {
         Self { admin, caller, known: HashMap::new() }
     }
 
-    /// Returns the parts of the trace that the caller may see; `None` if the message does not concern the
+    /// Returns the parts of the trace that the caller may see, or `None` if the message does not concern the
     /// caller.
     pub(super) async fn visible(&mut self, message: TraceView) -> Result<Option<TraceView>> {
         if self.caller.is_server_admin() {

@@ -118,7 +118,7 @@ pub(super) async fn get(call: &mut CommandContext<'_>, raw: &[u8]) -> CommandRes
     Ok(StatusResponse::ok("GETACL completed"))
 }
 
-/// Returns the identifier of a grantee; `None` if its account was deleted.
+/// Returns the identifier of a grantee, or `None` if its account was deleted.
 async fn identifier(call: &CommandContext<'_>, grantee: Grantee) -> CommandResult<Option<String>> {
     Ok(match grantee {
         Grantee::Domain => Some(ANYONE.to_owned()),

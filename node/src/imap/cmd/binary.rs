@@ -33,8 +33,8 @@ struct DecodedSize {
 }
 
 impl<'p> EncodedPart<'p> {
-    /// Returns the part with this number, or the whole message for an empty path. `None` if there is no such
-    /// part.
+    /// Returns the part with this number, or the whole message for an empty path. Returns `None` if there is
+    /// no such part.
     pub(super) fn find(
         structure: &'p Structure<'p>,
         path: &[u32],

@@ -35,8 +35,8 @@ impl IndexedTexts {
         Ok(Self(context.store.search_index(mailbox, SEARCHED_TEXT_VERSIONS, &queries, wanted).await?))
     }
 
-    /// Returns for each search string whether the message contains that string; `None` if the index does not
-    /// cover the message.
+    /// Returns for each search string whether the message contains that string, or `None` if the index does
+    /// not cover the message.
     pub(super) fn of(&self, uid: Uid) -> Option<Vec<bool>> {
         let contain = || self.0.matches.iter().map(|matches| matches.contains(uid)).collect();
         self.0.covered.contains(uid).then(contain)

@@ -279,7 +279,7 @@ impl Key {
         }
     }
 
-    /// Returns whether the message matches; `None` if the data known so far is not enough to decide.
+    /// Returns whether the message matches, or `None` if the data known so far is not enough to decide.
     pub(super) fn matches(&self, of: &KnownData<'_>) -> Option<bool> {
         Some(match self {
             Self::All => true,

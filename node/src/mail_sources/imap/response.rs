@@ -12,7 +12,7 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// Returns the octets; `None` for a list and for NIL.
+    /// Returns the octets, or `None` for a list and for NIL.
     pub(super) fn octets(&self) -> Option<&[u8]> {
         match self {
             Self::Atom(atom) if atom.eq_ignore_ascii_case("NIL") => None,

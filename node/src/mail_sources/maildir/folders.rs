@@ -79,7 +79,7 @@ pub(super) fn decode_level(name: &str) -> String {
         .fold(name, |name, (escaped, plain)| name.replace(escaped, plain))
 }
 
-/// Returns the name of the folder's directory in Maildir++; `None` for INBOX, which is the root itself.
+/// Returns the name of the folder's directory in Maildir++, or `None` for INBOX, which is the root itself.
 pub(crate) fn maildir_name<'a>(levels: impl Iterator<Item = &'a str>) -> Option<String> {
     let escape =
         |level: &str| encode(&level.replace('\\', "\\5c").replace('.', "\\2e"), NameEncoding::ModifiedUtf7);

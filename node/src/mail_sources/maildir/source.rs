@@ -87,7 +87,8 @@ impl Maildir {
         Ok(files)
     }
 
-    /// Reads a control file of Dovecot or Courier, such as `dovecot-uidlist`; `None` if it does not exist.
+    /// Reads a control file of Dovecot or Courier, such as `dovecot-uidlist`. Returns `None` if it does not
+    /// exist.
     fn read_optional(&self, path: &Path) -> anyhow::Result<Option<String>> {
         match links::resolve(&self.real_root, path).and_then(fs::read) {
             Ok(octets) => Ok(Some(String::from_utf8_lossy(&octets).into_owned())),
@@ -181,7 +182,7 @@ impl MailSource for Maildir {
     }
 }
 
-/// Returns the metadata of a message file; `None` if the file is not a message, or was removed meanwhile.
+/// Returns the metadata of a message file, or `None` if the file is not a message, or was removed meanwhile.
 fn message_file(path: &Path, uids: &HashMap<&str, u32>) -> anyhow::Result<Option<MessageFile>> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let metadata = match fs::metadata(path) {

@@ -65,7 +65,7 @@ impl fmt::Debug for Command {
 }
 
 impl Command {
-    /// Reads a command; `None` if it is unknown or has wrong arguments.
+    /// Reads a command. Returns `None` if it is unknown or has wrong arguments.
     pub fn parse(arguments: Vec<Argument>) -> Option<Self> {
         let mut arguments = arguments.into_iter();
         let Argument::Word(name) = arguments.next()? else { return None };

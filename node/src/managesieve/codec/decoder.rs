@@ -42,8 +42,8 @@ pub struct CommandDecoder {
 }
 
 impl CommandDecoder {
-    /// Removes the next command from `buffer`; `None` if more input is needed. Lines may end in CR LF or in a
-    /// bare LF.
+    /// Removes the next command from `buffer`. Returns `None` if more input is needed. Lines may end in CR LF
+    /// or in a bare LF.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Option<Result<Vec<Argument>, DecodeError>> {
         loop {
             if !self.read_literal(buffer) {

@@ -26,8 +26,8 @@ pub struct LineDecoder {
 }
 
 impl LineDecoder {
-    /// Removes the next line from `buffer`; `None` if more input is needed. Even if no line ending arrives,
-    /// `buffer` never holds more than [`POP3_LINE_OCTETS`] plus the octets of the last read.
+    /// Removes the next line from `buffer`. Returns `None` if more input is needed. Even if no line ending
+    /// arrives, `buffer` never holds more than [`POP3_LINE_OCTETS`] plus the octets of the last read.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Option<Line> {
         let Some(found) = memchr::memchr(b'\n', &buffer[self.searched_octets..]) else {
             self.searched_octets = buffer.len();

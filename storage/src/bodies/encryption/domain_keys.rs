@@ -37,7 +37,8 @@ pub(in crate::bodies) struct DomainKeys {
 }
 
 impl DomainKeys {
-    /// Checks the cluster key against the store. `Invalid` if the store was created with another cluster key.
+    /// Checks the cluster key against the store. Fails with `Invalid` if the store was created with another
+    /// cluster key.
     pub(in crate::bodies) async fn open(db: Database, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
         let cluster = ClusterKey::new(cluster_key);
         check(&db, &cluster).await?;
@@ -45,7 +46,7 @@ impl DomainKeys {
         Ok(Self { db, cluster, opened, copied: Mutex::default() })
     }
 
-    /// Returns the domain's key; creates it if there is none. `NotFound` if it was erased.
+    /// Returns the domain's key; creates it if there is none. Fails with `NotFound` if it was erased.
     pub(in crate::bodies) async fn get_or_create(&self, domain: DomainId) -> Result<Arc<DomainKey>> {
         if let Some(key) = self.opened.get(&domain) {
             return Ok(key);
@@ -63,7 +64,7 @@ impl DomainKeys {
         Ok(wrapped)
     }
 
-    /// Returns the domain's key. `NotFound` if it was erased or never created.
+    /// Returns the domain's key. Fails with `NotFound` if it was erased or never created.
     pub(in crate::bodies) async fn get(&self, domain: DomainId) -> Result<Arc<DomainKey>> {
         if let Some(key) = self.opened.get(&domain) {
             return Ok(key);

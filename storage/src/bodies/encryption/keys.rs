@@ -64,8 +64,8 @@ impl ClusterKey {
         WrappedDomainKey(wrapped)
     }
 
-    /// Unwraps a domain's key. `Corrupt` if it was wrapped by another cluster key or for another domain, or
-    /// was altered.
+    /// Unwraps a domain's key. Fails with `Corrupt` if it was wrapped by another cluster key or for another
+    /// domain, or was altered.
     pub(in crate::bodies) fn unwrap(
         &self,
         domain: DomainId,
@@ -101,7 +101,7 @@ impl DomainKey {
         (BodyKey::new(body, key.expose()), WrappedKey(wrapped))
     }
 
-    /// Unwraps a body's key. `Corrupt` if it was wrapped by another key or was altered.
+    /// Unwraps a body's key. Fails with `Corrupt` if it was wrapped by another key or was altered.
     pub(in crate::bodies) fn open_body_key(&self, body: BodyId, wrapped: &WrappedKey) -> Result<BodyKey> {
         let mut key = Zeroizing::new([0; KEY_OCTETS]);
         self.kek().unwrap(&wrapped.0, &mut key[..]).map_err(|_| {

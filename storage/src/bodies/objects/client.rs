@@ -130,8 +130,8 @@ impl ObjectClient {
         }
     }
 
-    /// Reads a range of an object. `NotFound` if there is no such object; `Unavailable` at once while the
-    /// circuit breaker is open.
+    /// Reads a range of an object. Fails with `NotFound` if there is no such object; `Unavailable` at once
+    /// while the circuit breaker is open.
     pub(crate) async fn get(&self, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
         self.ensure_readable().await?;
         let path = self.at(&name.path());
@@ -170,7 +170,7 @@ impl ObjectClient {
         self.bucket.is_shared()
     }
 
-    /// Returns the length of an object; `None` if there is none.
+    /// Returns the length of an object, or `None` if there is none.
     pub(crate) async fn size(&self, name: ObjectName) -> Result<Option<u64>> {
         self.ensure_readable().await?;
         let size = self.size_at(&self.at(&name.path())).await;

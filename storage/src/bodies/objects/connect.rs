@@ -51,7 +51,8 @@ impl BucketConfig {
 const LONGEST_REQUEST: Duration = Duration::from_secs(15 * 60);
 
 impl Bucket {
-    /// Creates a bucket from these settings. `Invalid` if a setting is wrong; the error names that setting.
+    /// Creates a bucket from these settings. Fails with `Invalid` if a setting is wrong; the error names that
+    /// setting.
     pub fn connect(config: &BucketConfig) -> Result<Self> {
         if let Some((setting, what)) = config.first_error() {
             return Err(Error::Invalid(format!("{setting}: {what}").into()));

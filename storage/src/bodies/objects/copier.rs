@@ -87,7 +87,8 @@ impl ObjectCopier {
         Ok(hasher.finalize())
     }
 
-    /// Returns the hash of an object's content. `Corrupt` if the object does not have the expected length.
+    /// Returns the hash of an object's content. Fails with `Corrupt` if the object does not have the expected
+    /// length.
     pub(crate) async fn hash(
         &self,
         side: CopySide,

@@ -47,7 +47,7 @@ pub(crate) struct ExpectedOwner {
 }
 
 impl ExpectedOwner {
-    /// Reads the expected owner; `None` if the metadata has no id yet.
+    /// Reads the expected owner. Returns `None` if the metadata has no id yet.
     pub(crate) async fn known(tx: &mut Transaction) -> Result<Option<Self>> {
         let Some(value) = tx.get(&keys::cluster_id()).await? else { return Ok(None) };
         let id = value[..].try_into().map_err(|_| Error::Corrupt("id of the cluster".into()))?;
@@ -135,7 +135,7 @@ impl OwnershipCheck {
         }
     }
 
-    /// Returns the cached result; `None` if the marker must be read.
+    /// Returns the cached result, or `None` if the marker must be read.
     pub(super) fn known(&self) -> Option<Result<()>> {
         match &*self.state.lock() {
             State::Ours => Some(Ok(())),

@@ -20,7 +20,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
 const START: &str = "sterna generation ";
 
 impl Bucket {
-    /// Returns the generation of a node's data; `None` if the bucket has none.
+    /// Returns the generation of a node's data, or `None` if the bucket has none.
     pub async fn generation(&self, cluster: [u8; 16], node: u64) -> Result<Option<u64>> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let name = name(cluster, node);

@@ -35,7 +35,7 @@ impl ObjectName {
         Path::from_iter([Self::FOLDERS[folder], name.as_str()])
     }
 
-    /// Parses a listed path; `None` if the body store did not write that object.
+    /// Parses a listed path. Returns `None` if the body store did not write that object.
     pub(crate) fn from_path(path: &Path) -> Option<Self> {
         let (folder, name) = path.as_ref().split_once('/')?;
         let id = u128::from_str_radix(name, 16).ok()?;

@@ -16,7 +16,7 @@ impl ObjectClient {
         self.write(octets, || self.store().put(&path, content.clone().into())).await.map(drop)
     }
 
-    /// Reads an object. `NotFound` if there is none.
+    /// Reads an object. Fails with `NotFound` if there is none.
     pub(crate) async fn get_named(&self, name: &Path) -> Result<Bytes> {
         self.ensure_readable().await?;
         self.read_named(name).await.map_err(into_storage_error)

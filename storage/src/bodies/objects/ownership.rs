@@ -138,7 +138,8 @@ impl ObjectClient {
         self.text(NAME).await
     }
 
-    /// Reads the short object `name`, which is stored next to the marker. `None` if it does not exist.
+    /// Reads the short object `name`, which is stored next to the marker. Returns `None` if it does not
+    /// exist.
     pub(super) async fn text(&self, name: &str) -> Result<Option<Bytes>> {
         match self.read_named(&Path::from(name)).await {
             Ok(octets) => Ok(Some(octets)),
@@ -179,7 +180,7 @@ impl ObjectClient {
     }
 }
 
-/// Returns the owner's id from the content of a marker; `None` if the object is not a marker.
+/// Returns the owner's id from the content of a marker, or `None` if the object is not a marker.
 pub(super) fn owner_in(found: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(&found[..found.len().min(200)]);
     text.strip_prefix(START).map(|owner| owner.trim().to_owned())

@@ -13,8 +13,9 @@ use crate::{Error, Result};
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Bucket {
-    /// Returns the id in the ownership marker; `None` if the bucket has no marker. `Invalid` if the marker
-    /// object has unexpected content, or if the bucket is unreadable for a reason that an operator must fix.
+    /// Returns the id in the ownership marker, or `None` if the bucket has no marker. Fails with `Invalid` if
+    /// the marker object has unexpected content, or if the bucket is unreadable for a reason that an operator
+    /// must fix.
     pub async fn owner(&self) -> Result<Option<[u8; 16]>> {
         let client = ObjectClient::new(self.clone(), RETRY_TIMEOUT, None);
         let Some(mark) = client.mark().await? else { return Ok(None) };
@@ -23,8 +24,8 @@ impl Bucket {
         owner.map(|id| Some(id.0)).ok_or_else(|| Error::Invalid(text().into()))
     }
 
-    /// Writes the ownership marker with this id. Does nothing if the bucket has it already; `Invalid` if it
-    /// belongs to another cluster.
+    /// Writes the ownership marker with this id. Does nothing if the bucket has it already. Fails with
+    /// `Invalid` if it belongs to another cluster.
     pub async fn reserve(&self, owner: [u8; 16]) -> Result<()> {
         let claim = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: false, is_used: false };
         ObjectClient::new(self.clone(), RETRY_TIMEOUT, Some(claim)).verify_owner().await

@@ -37,7 +37,8 @@ pub(super) fn first_error(config: &BucketConfig) -> Option<(&'static str, String
     })
 }
 
-/// Returns a sample object URL. `None` if no setting other than the endpoint can make the URL invalid.
+/// Returns a sample object URL. Returns `None` if no setting other than the endpoint can make the URL
+/// invalid.
 fn object_url(config: &BucketConfig) -> Option<String> {
     let BucketConfig { bucket, region, account, .. } = config;
     let region = region.as_deref().unwrap_or_default();

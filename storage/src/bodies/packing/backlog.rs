@@ -100,7 +100,7 @@ impl BodyStore {
         Ok(found)
     }
 
-    /// Reads one staged body; `None` if it was packed or deleted meanwhile, or has no reference left.
+    /// Reads one staged body. Returns `None` if it was packed or deleted meanwhile, or has no reference left.
     async fn found(&self, tx: &mut Transaction, id: BodyId) -> Result<Option<PackableBody>> {
         let record = match self.record(tx, id).await {
             Err(Error::NotFound(_)) => return Ok(None),

@@ -44,7 +44,7 @@ pub(in crate::bodies) struct BodyDecoder {
 }
 
 impl BodyStore {
-    /// Opens a body. `NotFound` if it was deleted, or its domain's key was erased.
+    /// Opens a body. Fails with `NotFound` if it was deleted, or its domain's key was erased.
     pub async fn open_body(&self, id: BodyId) -> Result<BodyReader> {
         if let Some(octets) = self.inner.cache.whole(id) {
             return Ok(BodyReader::loaded_with(self.clone(), id, octets));
@@ -75,7 +75,7 @@ impl BodyStore {
         Ok(BodyDecoder { header: record.header, place: record.place, starts, key })
     }
 
-    /// Reads sealed octets of a body. `NotFound` if the body is no longer at this location.
+    /// Reads sealed octets of a body. Fails with `NotFound` if the body is no longer at this location.
     pub(in crate::bodies) async fn sealed(
         &self,
         id: BodyId,
@@ -101,7 +101,7 @@ impl BodyStore {
     }
 }
 
-/// Reads sealed octets of a body that is stored in pieces. `NotFound` if pieces are missing.
+/// Reads sealed octets of a body that is stored in pieces. Fails with `NotFound` if pieces are missing.
 async fn pieces(tx: &mut Transaction, id: BodyId, range: Range<u64>) -> Result<Bytes> {
     let piece = BODY_PIECE_OCTETS as u64;
     let (first, end) = (range.start / piece, u64::from(piece_count(range.end)));
@@ -134,7 +134,7 @@ impl BodyDecoder {
         self.starts[frames.start as usize]..self.starts[frames.end as usize]
     }
 
-    /// Decrypts all frames. `Corrupt` if `sealed` does not hold the body's sealed octets.
+    /// Decrypts all frames. Fails with `Corrupt` if `sealed` does not hold the body's sealed octets.
     pub(in crate::bodies) fn check(&self, sealed: &[u8]) -> Result<()> {
         (0..self.header.frames.len() as u32).try_for_each(|number| {
             let range = self.sealed_range(number..number + 1);
@@ -205,7 +205,7 @@ impl BodyReader {
     }
 
     /// Streams the octets in the range, stopping early at the end of the body. Chunks have at most 64 KiB,
-    /// unless the body is already in memory. `Corrupt` if the stored octets are damaged.
+    /// unless the body is already in memory. Fails with `Corrupt` if the stored octets are damaged.
     pub fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes>> {
         self.read_ahead(range, BODY_READ_AHEAD_OCTETS)
     }

@@ -153,7 +153,7 @@ pub(crate) fn unreferenced(name: ObjectName) -> Bytes {
     name.append_to(own(UNREFERENCED)).finish()
 }
 
-/// Returns the object of a `b u` key; `None` if it is another key.
+/// Returns the object of a `b u` key, or `None` if it is another key.
 pub(crate) fn read_unreferenced(key: &[u8]) -> Option<ObjectName> {
     let mut reader = KeyReader::new(key, subspace::BODY_PIECE).ok()?;
     (reader.u8().ok()? == UNREFERENCED).then(|| ObjectName::read(reader).ok())?

@@ -133,8 +133,8 @@ impl Builder {
         Self { octets, entries: Vec::new() }
     }
 
-    /// Adds a body. `parts` holds its sealed octets. `Corrupt` if the total length of `parts` differs from
-    /// the length in the header.
+    /// Adds a body. `parts` holds its sealed octets. Fails with `Corrupt` if the total length of `parts`
+    /// differs from the length in the header.
     pub(crate) fn push(
         &mut self,
         id: BodyId,

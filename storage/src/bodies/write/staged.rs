@@ -39,10 +39,10 @@ impl std::fmt::Debug for StagedBody {
 }
 
 impl StagedBody {
-    /// Writes the body's record, its staged octets and a reference for `owner` in `tx`. May be called
-    /// again for another owner, or when the transaction is retried. `Invalid` if the upload was abandoned
-    /// because it took longer than [`crate::bodies::BodyStoreConfig::upload_timeout`]: the body must be written
-    /// again.
+    /// Writes the body's record, its staged octets and a reference for `owner` in `tx`. May be called again
+    /// for another owner, or when the transaction is retried. Fails with `Invalid` if the upload was
+    /// abandoned because it took longer than [`crate::bodies::BodyStoreConfig::upload_timeout`]: the body
+    /// must be written again.
     pub async fn commit_into(&self, tx: &mut Transaction, owner: Owner) -> Result<()> {
         tx.set(keys::reference(self.id, owner), Bytes::new());
         let key = keys::body(self.id);

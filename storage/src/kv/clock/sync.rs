@@ -142,8 +142,8 @@ impl Database {
     }
 
     /// Returns how far this node's local replica lags behind the store, by comparing their stored times.
-    /// `None` if there is no replica or the replica is empty. Even an up-to-date replica can show a lag of a
-    /// few seconds, because the time is stored only every few seconds.
+    /// Returns `None` if there is no replica or the replica is empty. Even an up-to-date replica can show a
+    /// lag of a few seconds, because the time is stored only every few seconds.
     pub async fn replica_lag(&self) -> Result<Option<Duration>> {
         let Some(replica) = self.local_replica() else { return Ok(None) };
         let Some(copied) = replica.get(&key()).await? else { return Ok(None) };

@@ -35,8 +35,8 @@ pub struct FoundationDbEngine {
 }
 
 impl FoundationDbEngine {
-    /// Loads the client library and connects. `Unavailable` if the library is missing or the cluster does not
-    /// respond; `Invalid` if the configuration is wrong.
+    /// Loads the client library and connects. Fails with `Unavailable` if the library is missing or the
+    /// cluster does not respond, and with `Invalid` if the configuration is wrong.
     pub async fn open(config: FoundationDbConfig) -> Result<Arc<Self>> {
         let prefix = KeyPrefix::new(&config.prefix)?;
         let has_nul = |path: &PathBuf| path.as_os_str().as_encoded_bytes().contains(&0);

@@ -102,7 +102,7 @@ impl PendingCommit {
 }
 
 impl<E> CommitQueue<E> {
-    /// Queues a transaction. `Overloaded` if the queue is full.
+    /// Queues a transaction. Fails with `Overloaded` if the queue is full.
     pub(crate) fn push(&self, pending: PendingCommit) -> Result<()> {
         let mut waiting = self.state.lock();
         if waiting.is_closing {

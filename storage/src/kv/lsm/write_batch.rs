@@ -129,7 +129,7 @@ impl WriteBatch {
         Version(self.first.0 + (self.transactions.len() as u64).saturating_sub(1))
     }
 
-    /// Decodes a batch without copying. `Corrupt` if [`WriteBatchBuilder`] did not write it.
+    /// Decodes a batch without copying. Fails with `Corrupt` if [`WriteBatchBuilder`] did not write it.
     pub(crate) fn decode(payload: &Bytes) -> Result<Self> {
         let mut reader = Reader { payload, at: 0 };
         if reader.fixed()? != [FORMAT] {

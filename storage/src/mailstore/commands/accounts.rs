@@ -29,7 +29,8 @@ impl MailStore {
         tx.set(keys::account(account), record.encode());
     }
 
-    /// Like [`MailStore::init_account_in`], in a transaction of its own. `Exists` if the id was used before.
+    /// Like [`MailStore::init_account_in`], in a transaction of its own. Fails with `Exists` if the id was
+    /// used before.
     pub async fn init_account(&self, account: AccountId, domain: DomainId) -> Result<()> {
         self.add_accounts(&[(account, domain)]).await
     }
@@ -49,8 +50,8 @@ impl MailStore {
         self.inner.db.run_once(OperationId::random(), add).await
     }
 
-    /// Makes all mail of the account inaccessible at once. A deferred task then deletes the mail. `NotFound`
-    /// if the account does not exist.
+    /// Makes all mail of the account inaccessible at once. A deferred task then deletes the mail. Fails with
+    /// `NotFound` if the account does not exist.
     pub async fn delete_account(&self, account: AccountId) -> Result<()> {
         let delete = async |tx: &mut Transaction| {
             let mut record = read_account(tx, account).await?;

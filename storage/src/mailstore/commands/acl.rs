@@ -58,7 +58,7 @@ impl MailStore {
     }
 
     /// Returns the access control list that applies to the named mailbox. If `name` is `None`, returns the
-    /// list of the whole account. `NotFound` if the mailbox does not exist.
+    /// list of the whole account. Fails with `NotFound` if the mailbox does not exist.
     pub async fn acl(&self, account: AccountId, name: Option<&MailboxName>) -> Result<Acl> {
         let mut tx = self.inner.db.begin();
         match name {

@@ -22,9 +22,9 @@ pub struct ChangedRange {
 }
 
 impl MailStore {
-    /// Returns what has changed after `since`, sorted by MODSEQ and then by UID. `None` if the change log
-    /// does not reach back that far, or if data was lost after `since`. `NotFound` if the mailbox does not
-    /// exist.
+    /// Returns what has changed after `since`, sorted by MODSEQ and then by UID. Returns `None` if the change
+    /// log does not reach back that far, or if data was lost after `since`. Fails with `NotFound` if the
+    /// mailbox does not exist.
     pub async fn changes(
         &self,
         account: AccountId,

@@ -26,8 +26,8 @@ struct Resealed {
 }
 
 impl MailStore {
-    /// Copies all messages at once. Their bodies stay in memory until the commit. `TooLarge` if the bodies
-    /// need too much memory.
+    /// Copies all messages at once. Their bodies stay in memory until the commit. Fails with `TooLarge` if
+    /// the bodies need too much memory.
     pub(super) async fn copy_resealed(&self, pick: MessageCursor<'_>, to: CopyTarget) -> Result<CopyUid> {
         let (mut resealed, mut held, mut pick) = (Vec::new(), 0, Some(pick));
         while let Some(next) = pick {

@@ -10,7 +10,7 @@ use crate::types::{AccountId, MailboxKey};
 
 impl MailStore {
     /// Returns all mailboxes with their counters, sorted by name. All counters are read at the same version.
-    /// `NotFound` if there is no such account.
+    /// Fails with `NotFound` if there is no such account.
     pub async fn counted_mailboxes(&self, account: AccountId) -> Result<Vec<(Mailbox, Counters)>> {
         let mailboxes = self.mailboxes(account).await?;
         let mut tx = self.inner.db.begin();

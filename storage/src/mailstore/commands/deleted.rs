@@ -50,7 +50,7 @@ pub struct DeletedMessage {
 
 impl MailStore {
     /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox appears
-    /// once a deferred task has emptied it. `NotFound` if there is no such account.
+    /// once a deferred task has emptied it. Fails with `NotFound` if there is no such account.
     pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
         read_account(&mut self.inner.db.begin(), account).await?;
         let mut counts = BTreeMap::<MailboxId, (u64, Timestamp)>::new();
@@ -122,8 +122,8 @@ impl MailStore {
     }
 
     /// Prepares a restore, and returns the name of the mailbox. If the mailbox itself was deleted, first
-    /// expunges its remaining messages, so that they are all listed as restorable. `NotFound` if the mailbox
-    /// never existed or was purged.
+    /// expunges its remaining messages, so that they are all listed as restorable. Fails with `NotFound` if
+    /// the mailbox never existed or was purged.
     pub async fn begin_restore(&self, mailbox: MailboxKey) -> Result<MailboxName> {
         let record = self.retained_mailbox(mailbox).await?;
         let task = DeferredTask::Drain { mailbox };

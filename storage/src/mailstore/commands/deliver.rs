@@ -213,8 +213,8 @@ impl MailStore {
     }
 
     /// Returns the first mailbox, in name order, with this special use. If there is none, returns the mailbox
-    /// with the standard name, and creates it if necessary. `None` if it cannot be created, for example
-    /// because the account has too many mailboxes.
+    /// with the standard name, and creates it if necessary. Returns `None` if it cannot be created, for
+    /// example because the account has too many mailboxes.
     async fn special_mailbox(&self, account: AccountId, wanted: SpecialUse) -> Result<Option<MailboxId>> {
         let mailboxes = self.mailboxes(account).await?;
         if let Some(mailbox) = mailboxes.iter().find(|mailbox| mailbox.special_use == Some(wanted)) {

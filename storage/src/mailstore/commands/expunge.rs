@@ -45,8 +45,8 @@ impl MailStore {
     }
 
     /// Removes the messages with `\Deleted` and returns their UIDs. If `uids` is given, considers only the
-    /// messages in that set (UID EXPUNGE, RFC 9051 §6.4.9). Large sets take several commits. `NotFound` if
-    /// the mailbox does not exist.
+    /// messages in that set (UID EXPUNGE, RFC 9051 §6.4.9). Large sets take several commits. Fails with
+    /// `NotFound` if the mailbox does not exist.
     pub async fn expunge(
         &self,
         account: AccountId,

@@ -16,8 +16,8 @@ use crate::types::{AccountId, Flags, MailboxId, MailboxKey, Uid};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Returns the metadata of a message. Also finds expunged messages that are still retained. `NotFound` if
-    /// there is no such message.
+    /// Returns the metadata of a message. Also finds expunged messages that are still retained. Fails with
+    /// `NotFound` if there is no such message.
     pub async fn record(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<MessageMetadata> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
@@ -123,8 +123,8 @@ impl MailStore {
         paged_stream(uids, step)
     }
 
-    /// Returns the summary of a message. Also finds expunged messages that are still retained. `None` if the
-    /// summary must be derived from the body.
+    /// Returns the summary of a message. Also finds expunged messages that are still retained. Returns `None`
+    /// if the summary must be derived from the body.
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };
         let value = self.inner.db.begin().get_snapshot(&keys::summary(mailbox, uid.get())).await?;

@@ -59,7 +59,7 @@ fn not_found() -> Error {
 }
 
 impl MailStore {
-    /// Returns all mailboxes, sorted by name. `NotFound` if there is no such account.
+    /// Returns all mailboxes, sorted by name. Fails with `NotFound` if there is no such account.
     pub async fn mailboxes(&self, account: AccountId) -> Result<Vec<Mailbox>> {
         let mut tx = self.inner.db.begin();
         let subscribed: HashSet<_> = read_subscriptions(&mut tx, account).await?.into_iter().collect();
@@ -76,7 +76,7 @@ impl MailStore {
         Ok(mailboxes)
     }
 
-    /// Returns the mailbox with that name. `NotFound` if there is none.
+    /// Returns the mailbox with that name. Fails with `NotFound` if there is none.
     pub async fn mailbox(&self, account: AccountId, name: &MailboxName) -> Result<Mailbox> {
         let mut tx = self.inner.db.begin();
         let (key, record) = find(&mut tx, account, name).await?.ok_or_else(not_found)?;

@@ -14,7 +14,7 @@ use crate::types::AccountId;
 impl MailStore {
     /// Locks the maildrop for `holder`. Returns false if another running process has the lock. The caller
     /// must itself exclude other sessions of its own process. A server that is not part of a cluster does not
-    /// store the lock. `NotFound` if the account is deleted.
+    /// store the lock. Fails with `NotFound` if the account is deleted.
     pub async fn lock_maildrop(&self, account: AccountId, holder: Incarnation) -> Result<bool> {
         if self.inner.config.single_node {
             return Ok(true);

@@ -27,8 +27,8 @@ impl MailStore {
         Ok(UserView::with_own_seen(view, user))
     }
 
-    /// Returns the number of messages that the user has not seen; `None` if the user has no `\Seen` flags of
-    /// its own in the mailbox.
+    /// Returns the number of messages that the user has not seen, or `None` if the user has no `\Seen` flags
+    /// of its own in the mailbox.
     pub async fn unseen_by(&self, mailbox: MailboxKey, user: AccountId) -> Result<Option<u32>> {
         if self.inner.db.begin().get_snapshot(&own_seen::state(mailbox, user)).await?.is_none() {
             return Ok(None);

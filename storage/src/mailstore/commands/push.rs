@@ -69,13 +69,14 @@ fn index_key(account: AccountId) -> Bytes {
 }
 
 impl MailStore {
-    /// Returns the subscriptions of an account, including expired ones. `NotFound` if the account is deleted.
+    /// Returns the subscriptions of an account, including expired ones. Fails with `NotFound` if the account
+    /// is deleted.
     pub async fn push_subscriptions(&self, account: AccountId) -> Result<PushSubscriptions> {
         read_subscriptions(&mut self.inner.db.begin(), account).await
     }
 
     /// Changes the subscriptions of an account. If the transaction is retried, `change` may be called again
-    /// on subscriptions that it has already changed. `NotFound` if the account is deleted.
+    /// on subscriptions that it has already changed. Fails with `NotFound` if the account is deleted.
     pub async fn change_push_subscriptions<T: Send>(
         &self,
         account: AccountId,

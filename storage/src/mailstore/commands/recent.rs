@@ -18,7 +18,7 @@ impl MailStore {
 
     /// Returns the same as [`Self::first_recent`], and marks all messages below `uid_next` as reported. If
     /// several sessions call this, on the same node or on different nodes, each message is recent for only
-    /// one of them. `NotFound` if the mailbox does not exist.
+    /// one of them. Fails with `NotFound` if the mailbox does not exist.
     pub async fn claim_recent(&self, account: AccountId, mailbox: MailboxId, uid_next: u32) -> Result<u32> {
         let known = self.first_recent(account, mailbox).await?;
         if known >= uid_next {

@@ -13,8 +13,8 @@ use crate::{Error, Result};
 
 impl MailStore {
     /// Stores `message` in the mailbox `to` and removes the message `uid` of the mailbox `from`. Only the
-    /// difference in size between the two messages counts towards the quota. `NotFound` if either mailbox or
-    /// the old message does not exist.
+    /// difference in size between the two messages counts towards the quota. Fails with `NotFound` if either
+    /// mailbox or the old message does not exist.
     pub async fn replace(
         &self,
         account: AccountId,

@@ -66,8 +66,8 @@ impl MailStore {
         Ok(shared.collect())
     }
 
-    /// Subscribes or unsubscribes a mailbox of another account. `TooLarge` if the user has unsubscribed from
-    /// too many mailboxes.
+    /// Subscribes or unsubscribes a mailbox of another account. Fails with `TooLarge` if the user has
+    /// unsubscribed from too many mailboxes.
     pub async fn set_shared_subscribed(
         &self,
         user: AccountId,

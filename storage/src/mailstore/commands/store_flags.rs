@@ -78,7 +78,7 @@ impl StoredFlagChange {
         })
     }
 
-    /// Returns the new flags. `TooLarge` if the message would have too many keywords.
+    /// Returns the new flags. Fails with `TooLarge` if the message would have too many keywords.
     fn apply(&self, flags: &StoredFlags) -> Result<StoredFlags> {
         let new = self.merge(flags);
         match new.keywords.len() > KEYWORDS_PER_MESSAGE.max(flags.keywords.len()) {
@@ -112,8 +112,8 @@ impl StoredFlagChange {
 impl MailStore {
     /// Changes the flags of the messages in `uids` that exist. If `unchanged_since` is given, skips messages
     /// with a later MODSEQ. Large sets take several commits; each message is changed within a single commit.
-    /// `NotFound` if the mailbox does not exist; `TooLarge` if the mailbox or a message would have too many
-    /// keywords.
+    /// Fails with `NotFound` if the mailbox does not exist, and with `TooLarge` if the mailbox or a message
+    /// would have too many keywords.
     #[expect(clippy::too_many_arguments, reason = "account, mailbox, messages, change and condition")]
     pub async fn store_flags(
         &self,

@@ -17,7 +17,7 @@ impl MailStore {
         read_subscriptions(&mut self.inner.db.begin(), account).await
     }
 
-    /// Subscribes or unsubscribes a name. `TooLarge` if there are too many subscriptions.
+    /// Subscribes or unsubscribes a name. Fails with `TooLarge` if there are too many subscriptions.
     pub async fn set_subscribed(
         &self,
         account: AccountId,

@@ -24,8 +24,8 @@ pub(super) fn step(limit: usize) -> RangeOptions {
     RangeOptions { limit: Some(limit), reverse: false, snapshot: true }
 }
 
-/// Returns a message's record; `None` if it is damaged, so that one damaged record does not block the purge
-/// of the other messages.
+/// Returns a message's record, or `None` if it is damaged, so that one damaged record does not block the
+/// purge of the other messages.
 fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
     match record {
         Err(Error::Corrupt(what)) => {

@@ -40,7 +40,8 @@ impl MailStore {
         }
     }
 
-    /// Returns the mailbox that replaces `old`, and creates it if needed. `None` if there is nothing to do.
+    /// Returns the mailbox that replaces `old`, and creates it if needed. Returns `None` if there is nothing
+    /// to do.
     async fn new_mailbox(&self, work: DeferredTask, old: MailboxKey) -> Result<Option<MailboxId>> {
         let _turn = self.inner.locks.lock(old).await;
         let replace = async |tx: &mut Transaction| {
@@ -76,7 +77,7 @@ impl MailStore {
     }
 }
 
-/// Returns the name of a mailbox; `None` if it was deleted.
+/// Returns the name of a mailbox, or `None` if it was deleted.
 async fn name_of(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
     let record =
         tx.get(&keys::mailbox(mailbox)).await?.map(|value| MailboxRecord::decode(&value)).transpose()?;

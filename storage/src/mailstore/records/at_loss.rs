@@ -51,8 +51,8 @@ async fn next_started(tx: &mut Transaction, loss: u64) -> Result<Option<(u64, bo
     Ok(Some((loss, key.rest().is_empty())))
 }
 
-/// Returns the number of the first recorded loss after `loss`; `None` if no recovery has finished since. If
-/// several losses happen without a server start between them, only the last one is recorded.
+/// Returns the number of the first recorded loss after `loss`, or `None` if no recovery has finished since.
+/// If several losses happen without a server start between them, only the last one is recorded.
 pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, mut loss: u64) -> Result<Option<u64>> {
     let mut first = None;
     while let Some((next, is_complete)) = next_started(tx, loss).await? {

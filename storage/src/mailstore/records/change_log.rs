@@ -56,7 +56,7 @@ pub(in crate::mailstore) fn encode(changes: &[RangeChange]) -> Vec<Bytes> {
     parts
 }
 
-/// Decodes one value. `Corrupt` unless its ranges ascend.
+/// Decodes one value. Fails with `Corrupt` unless its ranges ascend.
 pub(in crate::mailstore) fn decode(value: &[u8]) -> Result<Vec<RangeChange>> {
     let mut from = Reader::versioned(value, VERSION)?;
     let mut changes = Vec::new();

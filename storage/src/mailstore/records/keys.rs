@@ -118,7 +118,7 @@ pub(in crate::mailstore) fn counters(mailbox: MailboxKey) -> Bytes {
     of_mailbox(subspace::COUNTERS, mailbox).u8(0).finish()
 }
 
-/// Returns the mailbox of a [`counters`] key; `None` for the other keys of the subspace.
+/// Returns the mailbox of a [`counters`] key, or `None` for the other keys of the subspace.
 pub(in crate::mailstore) fn counters_of(key: &[u8]) -> Option<MailboxKey> {
     let mut reader = KeyReader::new(key, subspace::COUNTERS).ok()?;
     let (account, mailbox) = (AccountId(reader.u64().ok()?), MailboxId(reader.u64().ok()?));

@@ -70,7 +70,7 @@ impl KeywordTable {
         Ok(number)
     }
 
-    /// Encodes flags, adding new keywords to the table. `TooLarge` if the table is full.
+    /// Encodes flags, adding new keywords to the table. Fails with `TooLarge` if the table is full.
     pub(crate) fn encode_flags(&mut self, flags: &Flags) -> Result<StoredFlags> {
         let mut keywords = SmallVec::new();
         for keyword in &flags.keywords {

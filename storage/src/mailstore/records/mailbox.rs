@@ -24,7 +24,7 @@ impl Record for MailAccountRecord {
     const VERSION: u8 = 1;
 }
 
-/// Reads the record of an account. `NotFound` if there is none, or if the account was deleted.
+/// Reads the record of an account. Fails with `NotFound` if there is none, or if the account was deleted.
 pub(in crate::mailstore) async fn read_account(
     tx: &mut Transaction,
     account: AccountId,

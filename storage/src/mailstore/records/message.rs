@@ -119,7 +119,7 @@ impl StoredMessage {
     }
 }
 
-/// Returns a message's INTERNALDATE; `None` if there is no such message.
+/// Returns a message's INTERNALDATE, or `None` if there is no such message.
 pub(crate) async fn internal_date(
     tx: &mut Transaction,
     mailbox: MailboxKey,

@@ -189,7 +189,7 @@ impl MailStore {
     }
 }
 
-/// Returns the mailbox of a counters record; `None` for the other keys of the subspace.
+/// Returns the mailbox of a counters record, or `None` for the other keys of the subspace.
 fn mailbox_of_counters(key: &[u8]) -> Option<MailboxKey> {
     let mut key = crate::kv::KeyReader::new(key, subspace::COUNTERS).ok()?;
     let mailbox = MailboxKey { account: AccountId(key.u64().ok()?), mailbox: MailboxId(key.u64().ok()?) };

@@ -60,8 +60,9 @@ impl IndexPartWriter {
         self.table.messages()
     }
 
-    /// Commits the part as the index of `uids`, in place of the `replaced` parts. `Invalid` if another node
-    /// has changed the mailbox's index meanwhile; `NotFound` if the mailbox was deleted.
+    /// Commits the part as the index of `uids`, in place of the `replaced` parts. Fails with `Invalid` if
+    /// another node has changed the mailbox's index meanwhile, and with `NotFound` if the mailbox was
+    /// deleted.
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
         let (messages, text_octets) = (self.table.messages(), self.table.text_octets());
         let table =

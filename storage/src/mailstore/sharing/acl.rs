@@ -64,7 +64,7 @@ impl Acl {
         sum(false).minus(sum(true))
     }
 
-    /// Changes an entry, or adds it. `TooLarge` if there would be too many entries.
+    /// Changes an entry, or adds it. Fails with `TooLarge` if there would be too many entries.
     pub(in crate::mailstore) fn change(
         &mut self,
         (grantee, is_negative): (Grantee, bool),

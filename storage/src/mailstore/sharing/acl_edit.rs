@@ -47,8 +47,8 @@ pub(in crate::mailstore) async fn effective_acl(
     Ok(EffectiveAcl { source, acl })
 }
 
-/// Replaces the list of a mailbox; `None` removes it. `domain` is the owner's domain. `TooLarge` if the list
-/// adds a user that is already named in too many other lists.
+/// Replaces the list of a mailbox; `None` removes it. `domain` is the owner's domain. Fails with `TooLarge`
+/// if the list adds a user that is already named in too many other lists.
 pub(in crate::mailstore) async fn write_acl(
     tx: &mut Transaction,
     domain: DomainId,

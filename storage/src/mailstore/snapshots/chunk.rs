@@ -130,7 +130,7 @@ impl Chunk {
         })
     }
 
-    /// Splits a large chunk of runs into chunks of the usual size. `None` for any other chunk.
+    /// Splits a large chunk of runs into chunks of the usual size. Returns `None` for any other chunk.
     pub(in crate::mailstore) fn split(&self, table: &FlagSetTable) -> Option<Vec<Arc<Self>>> {
         (self.len() > SNAPSHOT_CHUNK_MESSAGES && !self.runs.is_empty()).then(|| split_runs(&self.runs, table))
     }

@@ -20,8 +20,8 @@ use crate::mailstore::snapshots::update::{Changes, replay};
 use crate::types::{MailboxKey, ModSeq};
 use crate::{Error, Result};
 
-/// Reads the current state of a mailbox. `NotFound` if it does not exist; `Overloaded` if it changes faster
-/// than it can be read.
+/// Reads the current state of a mailbox. Fails with `NotFound` if it does not exist, and with `Overloaded` if
+/// it changes faster than it can be read.
 pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Result<Snapshot> {
     let mut tx = db.begin();
     let counters = read_counters(&mut tx, mailbox).await?;
@@ -36,8 +36,8 @@ pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Re
     from_records(db, tx, mailbox, counters).await
 }
 
-/// Reads the checkpoint and replays the change log. `None` if there is no checkpoint, or the change log does
-/// not reach back to it; `Corrupt` if the result disagrees with the counters.
+/// Reads the checkpoint and replays the change log. Returns `None` if there is no checkpoint, or the change
+/// log does not reach back to it. Fails with `Corrupt` if the result disagrees with the counters.
 pub(in crate::mailstore) async fn from_checkpoint(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -157,8 +157,8 @@ impl SnapshotLoader {
     }
 }
 
-/// Returns the changes after `known`, up to and including `until`. `None` if the log does not reach back
-/// to `known`. Also `None` if the range is too large: more than `most` entries, or too many octets.
+/// Returns the changes after `known`, up to and including `until`. Returns `None` if the log does not reach
+/// back to `known`. Also `None` if the range is too large: more than `most` entries, or too many octets.
 pub(in crate::mailstore) async fn read_changes(
     tx: &mut Transaction,
     mailbox: MailboxKey,
@@ -185,7 +185,7 @@ pub(in crate::mailstore) async fn read_changes(
     Ok(Some(changes))
 }
 
-/// Reads the counters of a mailbox. `NotFound` if there is no such mailbox.
+/// Reads the counters of a mailbox. Fails with `NotFound` if there is no such mailbox.
 pub(in crate::mailstore) async fn read_counters(
     tx: &mut Transaction,
     mailbox: MailboxKey,

@@ -50,8 +50,8 @@ impl UserView {
         own.unwrap_or_else(|| self.view.snapshot())
     }
 
-    /// Returns a snapshot that includes every commit acknowledged before the call. `NotFound` if the mailbox
-    /// was deleted.
+    /// Returns a snapshot that includes every commit acknowledged before the call. Fails with `NotFound` if
+    /// the mailbox was deleted.
     pub async fn refresh(&self) -> Result<Arc<Snapshot>> {
         let Some(own) = &self.own else { return self.view.refresh().await };
         let mut loaded = own.loaded.lock().await;

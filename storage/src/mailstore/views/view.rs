@@ -95,8 +95,8 @@ impl View {
         self.current.load_full()
     }
 
-    /// Returns a snapshot that includes every commit acknowledged before the call. `NotFound` if the mailbox
-    /// was deleted.
+    /// Returns a snapshot that includes every commit acknowledged before the call. Fails with `NotFound` if
+    /// the mailbox was deleted.
     pub async fn refresh(&self) -> Result<Arc<Snapshot>> {
         if self.invalidated.load(Ordering::Acquire) {
             return Err(Error::NotFound("mailbox".into()));

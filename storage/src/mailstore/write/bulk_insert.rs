@@ -64,8 +64,8 @@ impl BulkInsert {
         DeferredTask::Block { mailbox: self.mailbox }
     }
 
-    /// Begins a batch. `Overloaded` if the bulk insert took too long and was rolled back, `NotFound` if the
-    /// mailbox was deleted.
+    /// Begins a batch. Fails with `Overloaded` if the bulk insert took too long and was rolled back, and with
+    /// `NotFound` if the mailbox was deleted.
     pub(in crate::mailstore) async fn batch(&self, tx: &mut Transaction) -> Result<BulkInsertBatch> {
         match reserved_by(tx, &self.work().key()).await? {
             Some(known) if known == self.reservation => {}

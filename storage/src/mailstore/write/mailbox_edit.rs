@@ -94,7 +94,7 @@ pub(in crate::mailstore) struct MailboxEdit {
 }
 
 impl MailboxEdit {
-    /// Reads the counters. `NotFound` if there is no such mailbox.
+    /// Reads the counters. Fails with `NotFound` if there is no such mailbox.
     pub(in crate::mailstore) async fn begin(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Self> {
         let value = tx.get(&keys::counters(mailbox)).await?;
         let record = CountersRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)?;
@@ -128,8 +128,8 @@ impl MailboxEdit {
         self.keywords.store(tx, self.mailbox, flags).await
     }
 
-    /// Returns the UID of the next message. `Overloaded` if the mailbox has used up all UIDs. That error is
-    /// temporary, so senders keep their mail until a background task has renumbered the mailbox.
+    /// Returns the UID of the next message. Fails with `Overloaded` if the mailbox has used up all UIDs. That
+    /// error is temporary, so senders keep their mail until a background task has renumbered the mailbox.
     pub(in crate::mailstore) fn next_uid(&self) -> Result<Uid> {
         let uid = self.counters.uid_next;
         if self.reservation.is_some_and(|reservation| reservation.first_uid <= uid) {

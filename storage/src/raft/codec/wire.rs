@@ -30,8 +30,8 @@ pub(in crate::raft) fn encode<T: Wire>(format: u8, record: &T) -> Bytes {
     out.finish()
 }
 
-/// Decodes a record of this format; nothing may follow it. `Corrupt` if the record has a different format, as
-/// written by another release.
+/// Decodes a record of this format; nothing may follow it. Fails with `Corrupt` if the record has a different
+/// format, as written by another release.
 pub(in crate::raft) fn decode<T: Wire>(format: u8, octets: &Bytes) -> Result<T> {
     let mut input = Reader::new(octets.clone());
     match input.octet()? {

@@ -25,8 +25,8 @@ pub(in crate::raft) type Changed =
 
 impl Group {
     /// Creates the group with these nodes as voters. All of them must have opened the group with empty
-    /// folders, and this node must be among them. Call this once per group, on one node. `Exists` if one of
-    /// the nodes belongs to a group already.
+    /// folders, and this node must be among them. Call this once per group, on one node. Fails with `Exists`
+    /// if one of the nodes belongs to a group already.
     pub async fn bootstrap(&self, members: &[NodeId]) -> Result<()> {
         let mut voters = BTreeMap::new();
         for node in members {
@@ -51,8 +51,9 @@ impl Group {
         self.run_on_leader(AdminCommand::AddLearner(node.0)).await
     }
 
-    /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). `Unavailable`
-    /// if it does not catch up in time. Copying then continues, and a later call completes the change.
+    /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). Fails with
+    /// `Unavailable` if it does not catch up in time. Copying then continues, and a later call completes the
+    /// change.
     ///
     /// If the node is already a member but has replaced its folder, it is first removed from the group.
     /// [`Group::add_learner`] does the same.
@@ -66,8 +67,8 @@ impl Group {
     }
 
     /// Makes `new` a voter and removes the voter `old`. This is a single change, so no intermediate set of
-    /// voters needs `old` for its majority. `Unavailable` if this member is not the leader, or while `new` is
-    /// still catching up.
+    /// voters needs `old` for its majority. Fails with `Unavailable` if this member is not the leader, or
+    /// while `new` is still catching up.
     pub async fn replace_voter(&self, old: NodeId, new: NodeId) -> Result<()> {
         let replaced = async {
             self.catch_up(new.0).await?;
@@ -180,8 +181,8 @@ impl Group {
         }
     }
 
-    /// Returns this node's incarnation and whether its folder is empty. `Unavailable` if the group has
-    /// stopped here.
+    /// Returns this node's incarnation and whether its folder is empty. Fails with `Unavailable` if the group
+    /// has stopped here.
     pub(in crate::raft) fn replica_info(&self) -> Result<ReplicaInfo> {
         self.check_running()?;
         Ok(ReplicaInfo { incarnation: self.identity.incarnation, is_new: self.is_new() })

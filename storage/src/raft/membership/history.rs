@@ -58,10 +58,10 @@ impl MemberHistory {
         self.members = StoredMembers::new(Some(id), members);
     }
 
-    /// Checks that the folder with `incarnation` may be a member under the id `node`. `Exists` if the history
-    /// records another folder for that id. As an exception, a folder that has replaced the recorded one is
-    /// accepted. The reason is that a lagging member does not have the replacement in its history yet, and
-    /// first learns of it from the new folder itself.
+    /// Checks that the folder with `incarnation` may be a member under the id `node`. Fails with `Exists` if
+    /// the history records another folder for that id. As an exception, a folder that has replaced the
+    /// recorded one is accepted. The reason is that a lagging member does not have the replacement in its
+    /// history yet, and first learns of it from the new folder itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {

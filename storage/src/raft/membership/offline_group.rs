@@ -19,7 +19,7 @@ pub(super) struct OfflineGroup {
 }
 
 impl OfflineGroup {
-    /// Opens the folder. `NotFound` if there is none.
+    /// Opens the folder. Fails with `NotFound` if there is none.
     pub(super) async fn open(config: &GroupConfig) -> Result<Self> {
         let config = config.clone();
         let opened = tokio::task::spawn_blocking(move || {

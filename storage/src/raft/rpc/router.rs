@@ -20,7 +20,7 @@ const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
 /// This node's own replica, as the router uses it.
 #[async_trait]
 pub(in crate::raft) trait LocalMember: Send + Sync {
-    /// Returns the leader that this replica knows; `None` if the replica is not serving.
+    /// Returns the leader that this replica knows, or `None` if the replica is not serving.
     fn known_leader(&self) -> Option<NodeId>;
 
     /// Handles a request without the network.

@@ -248,7 +248,7 @@ impl Group {
         })
     }
 
-    /// Submits a transaction to the proposer. `None` if this node is not the leader.
+    /// Submits a transaction to the proposer. Returns `None` if this node is not the leader.
     async fn resolve(&self, commit: CommitRequest) -> Result<Option<crate::kv::Committed>> {
         commit.check()?;
         self.state.store().check_clears(&commit)?;

@@ -58,8 +58,9 @@ fn path(folder: &Path) -> PathBuf {
 }
 
 impl HardStateFile {
-    /// Opens or creates the file. `Corrupt` if the content is lost. The content also counts as lost if the
-    /// file is missing but the log's folder exists, since the log's folder is created after this file.
+    /// Opens or creates the file. Fails with `Corrupt` if the content is lost. The content also counts as
+    /// lost if the file is missing but the log's folder exists, since the log's folder is created after this
+    /// file.
     pub(in crate::raft) fn open(
         files: &dyn FileSystem,
         folder: &Path,
@@ -158,7 +159,7 @@ fn half(record: &[u8]) -> Vec<u8> {
     half
 }
 
-/// Returns the record of one half; `None` if it is damaged.
+/// Returns the record of one half, or `None` if it is damaged.
 fn record(half: &[u8]) -> Option<Bytes> {
     let (crc, rest) = half.split_first_chunk::<4>()?;
     let (length, rest) = rest.split_first_chunk::<4>()?;

@@ -42,7 +42,7 @@ impl ReplicaIdentity {
         small_file::write(path, NAME, self)
     }
 
-    /// Reads a folder's identity; `None` if the folder has none or does not exist.
+    /// Reads a folder's identity. Returns `None` if the folder has none or does not exist.
     pub(in crate::raft) fn load(path: &Path) -> Result<Option<Self>> {
         small_file::read(path, NAME)
     }
@@ -55,8 +55,8 @@ pub(in crate::raft) fn has_replaced(old: u64, incarnation: u64) -> bool {
     old != 0 && (1..=SUCCESSORS).contains(&incarnation.wrapping_sub(old))
 }
 
-/// Reads the folder's identity, or creates it in a new folder. `Invalid` if the folder belongs to another
-/// group or node; `Corrupt` if the file is damaged, or missing in a folder with data.
+/// Reads the folder's identity, or creates it in a new folder. Fails with `Invalid` if the folder belongs to
+/// another group or node; `Corrupt` if the file is damaged, or missing in a folder with data.
 pub(in crate::raft) fn open(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIdentity> {
     let identity = match ReplicaIdentity::load(path)? {
         Some(identity) => identity,

@@ -48,7 +48,7 @@ pub(in crate::raft) fn io_error(error: Error) -> io::Error {
 }
 
 impl LogStore {
-    /// Opens the log and the hard state. `Corrupt` if durable data is lost.
+    /// Opens the log and the hard state. Fails with `Corrupt` if durable data is lost.
     pub(in crate::raft) fn open(folder: &Path, log: wal::Config) -> Result<Self> {
         let (files, on_fatal) = (log.files.clone(), log.on_fatal.clone());
         let mut anchor = HardStateFile::open(&*files, folder, &log.folder, on_fatal.clone())?;

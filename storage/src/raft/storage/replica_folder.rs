@@ -55,7 +55,7 @@ impl ReplicaFolder {
         self.0.join("identity").exists()
     }
 
-    /// Returns the generation of the data; `None` if no generation has been written yet.
+    /// Returns the generation of the data, or `None` if no generation has been written yet.
     pub fn generation(&self) -> Result<Option<u64>> {
         small_file::read(&self.0, GENERATION)
     }

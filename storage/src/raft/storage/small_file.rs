@@ -25,7 +25,7 @@ pub(super) fn write(folder: &Path, name: &str, record: &impl Wire) -> Result<()>
     Ok(())
 }
 
-/// Reads the file; `None` if it does not exist. `Corrupt` if it is damaged.
+/// Reads the file. Returns `None` if it does not exist. Fails with `Corrupt` if it is damaged.
 pub(super) fn read<T: Wire>(folder: &Path, name: &str) -> Result<Option<T>> {
     let octets: Bytes = match fs::read(folder.join(name)) {
         Ok(octets) => octets.into(),

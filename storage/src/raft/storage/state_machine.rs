@@ -70,7 +70,7 @@ struct AppliedState {
 }
 
 impl ReplicaState {
-    /// Opens the current tree. `Corrupt` if it has applied more entries than the log contains.
+    /// Opens the current tree. Fails with `Corrupt` if it has applied more entries than the log contains.
     pub(in crate::raft) fn open(trees: TreeOpener, log: &LogStore) -> Result<Arc<Self>> {
         let held = log.held();
         trees.remove_others(held.tree)?;

@@ -20,8 +20,8 @@ fn library() -> PathBuf {
 }
 
 impl Cluster {
-    /// Starts the test double with these settings (listed in its `control.rs`). `None` if the tests run
-    /// against a real cluster.
+    /// Starts the test double with these settings (listed in its `control.rs`). Returns `None` if the tests
+    /// run against a real cluster.
     pub(super) fn double(settings: &str) -> Option<Self> {
         if std::env::var_os("FDB_CLUSTER_FILE").is_some() {
             return None;
