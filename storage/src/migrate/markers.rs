@@ -79,7 +79,8 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
 }
 
 /// Lets a retired installation serve again. Fails with `Invalid` if it was not retired. The caller must know
-/// that the new installation has never served clients, or accept the loss of whatever it has received.
+/// that the new installation has never served clients, or must accept the loss of all data that the new
+/// installation has received.
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
         if left(tx).await?.is_none() {
@@ -111,8 +112,7 @@ fn key(kind: u8) -> KeyWriter {
     KeyWriter::new(subspace::MIGRATION).u8(kind)
 }
 
-/// Returns the key that records that an object was copied and read back. `name` appends the object's name to
-/// the key.
+/// Returns the key that marks an object as copied and read back. `name` appends the object's name to the key.
 pub(crate) fn copied_object(name: impl FnOnce(KeyWriter) -> KeyWriter) -> Bytes {
     name(key(OBJECT)).finish()
 }

@@ -1,6 +1,6 @@
 //! One run of a metadata migration. The run takes over from earlier runs, then makes repeated passes over all
-//! keys and copies the differences to the target. After a pass that finds no differences, it switches to the
-//! target.
+//! keys and copies the differences to the target. After a pass that finds no differences, the run retires the
+//! source and activates the target.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -83,10 +83,10 @@ pub struct MetadataMigration {
 }
 
 impl MetadataMigration {
-    /// Takes over the target from earlier runs. `source` is `None` while the source's metadata cannot be
-    /// read, in which case only objects can be copied. Fails with `Invalid` if the target contains data that
-    /// this migration did not write. Also `Invalid` if the source is empty, was migrated elsewhere, or is
-    /// itself the target of an unfinished migration.
+    /// Takes over the target from earlier runs. `source` is `None` if the source's metadata cannot be read
+    /// yet. In that case only the objects (message bodies) can be copied. Fails with `Invalid` if the target
+    /// contains data that this migration did not write. Also fails with `Invalid` if the source is empty, was
+    /// migrated elsewhere, or is itself the target of an unfinished migration.
     pub async fn begin(
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
@@ -128,8 +128,8 @@ impl MetadataMigration {
     }
 
     /// Compares all keys of both sides and writes the differences, in transactions of limited size. If an
-    /// earlier run was interrupted, the first pass resumes at that point. Such a pass returns `None`, because
-    /// it did not see all keys. Calls `watcher` after each page.
+    /// earlier run was interrupted, the first pass resumes at the key that the earlier run recorded. A
+    /// resumed pass returns `None`, because it did not see all keys. Calls `watcher` after each page.
     pub async fn pass(
         &mut self,
         number: u32,
@@ -180,9 +180,10 @@ impl MetadataMigration {
 
     /// Writes a difference to the target and records the migration's progress.
     ///
-    /// In a cluster the directory has a database of its own, to which this process has exclusive access. A
-    /// difference in the directory is written to that database before the progress is recorded. If recording
-    /// the progress then fails, the next run compares the page again and finds no difference.
+    /// In a cluster, the directory of domains and accounts has a separate database, to which this process has
+    /// exclusive access. A difference in the directory is first written to that database, and the progress is
+    /// then recorded in the mail database. If recording the progress then fails, the next run compares the
+    /// page again and finds no difference.
     async fn note(&self, difference: Difference, keeper: Option<DatabaseRole>) -> Result<()> {
         let InstallationDatabases { mail, config } = &self.target;
         let is_apart = keeper == Some(DatabaseRole::Config) && !config.same_engine(mail);
@@ -244,9 +245,9 @@ impl MetadataMigration {
         Side::Source.retry(async || source.run(async |tx| heartbeats(tx).await).await).await
     }
 
-    /// Marks the source durably as migrated to `to`. From then on no server starts on the source. Fails with
-    /// `Invalid` if a heartbeat has changed since `seen` was read; the heartbeats are compared in the
-    /// transaction that writes the marker.
+    /// Writes a durable marker to the source, with `to` as the destination of the migration. From then on no
+    /// server starts on the source. Fails with `Invalid` if a heartbeat has changed since `seen` was read;
+    /// the heartbeats are compared in the transaction that writes the marker.
     pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
         self.carry_clocks().await?;
         let mark = SourceMarker { filling: self.filling.id, to: to.to_owned() };
@@ -268,8 +269,8 @@ impl MetadataMigration {
     }
 
     /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Call this
-    /// directly only if the source is a backup. In all other cases [`MetadataMigration::retire_source`] calls
-    /// it.
+    /// method directly only if the source is a backup. For any other source,
+    /// [`MetadataMigration::retire_source`] calls it.
     pub async fn carry_clocks(&self) -> Result<()> {
         let source = self.source()?;
         for (from, to) in [(&source.config, &self.target.config), (&source.mail, &self.target.mail)] {
@@ -310,8 +311,9 @@ impl MetadataMigration {
         self.clean_up().await
     }
 
-    /// Deletes the records that only a running migration needs. Must also be called for
-    /// [`ResumePoint::Done`], since the earlier run may have been interrupted before its clean-up.
+    /// Deletes the records that only a running migration needs. Must be called even if
+    /// [`MetadataMigration::begin`] returned [`ResumePoint::Done`], since the earlier run may have been
+    /// interrupted before its clean-up.
     pub async fn clean_up(&self) -> Result<()> {
         for range in [markers::copied_objects(), markers::uploads()] {
             Side::Target.retry(async || self.target.mail.clear_range_in_batches(range.clone()).await).await?;
@@ -329,8 +331,8 @@ impl MetadataMigration {
     }
 }
 
-/// Returns the bucket owner that the source records, and the marker of an earlier migration, if any. Fails
-/// with `Invalid` if the source is itself the target of an unfinished migration.
+/// Returns the bucket owner recorded in the source, and the source's marker if a migration has already
+/// retired the source. Fails with `Invalid` if the source is itself the target of an unfinished migration.
 async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 16]>, Option<SourceMarker>)> {
     let id = identity(&source.mail).await?;
     source

@@ -1,9 +1,9 @@
 //! Migrates an installation to other databases, whatever engines they use. Copies and compares until both
 //! sides are equal, then retires the source and activates the target.
 //!
-//! Reading order: `MigrationState` and the markers that store it (which installation may serve), the key
-//! ranges to copy and to skip, pages and their differences, checksums, retries, [`MetadataMigration`] (the
-//! whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
+//! Reading order: `markers` (which installation may serve), `key_ranges` (what to copy and what to skip),
+//! `page` and `diff` (pages of keys and their differences), `checksum`, `retry`, and [`MetadataMigration`]
+//! (the whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
 
 mod checksum;
 mod diff;

@@ -24,13 +24,13 @@ use crate::{Error, Result};
 pub struct Identity(ExpectedOwner);
 
 impl Identity {
-    /// Returns the cluster id that a bucket's ownership marker names.
+    /// Returns the cluster id that a bucket's ownership marker must contain.
     pub(crate) fn cluster(self) -> [u8; 16] {
         self.0.cluster.0
     }
 }
 
-/// Returns the owner that this metadata records, or `None` if no server has used it yet.
+/// Returns the bucket owner recorded in `db`, or `None` if no server has used `db` yet.
 pub async fn identity(db: &Database) -> Result<Option<Identity>> {
     db.run(async |tx| Ok(ExpectedOwner::known(tx).await?.map(Identity))).await
 }
@@ -92,11 +92,12 @@ impl Counters {
 
 impl ObjectMigration {
     /// Prepares copying from `source` to `target`. Progress is recorded in `progress_db`. `identity` is
-    /// `None` while a running server has exclusive access to the source's metadata; the target is then not
-    /// given an ownership marker yet.
+    /// `None` while a running server has exclusive access to the source's metadata. In that case this run
+    /// writes no ownership marker to the target.
     pub fn new(source: Bucket, target: Bucket, progress_db: Database, identity: Option<Identity>) -> Self {
-        // If the metadata records that the source bucket has the ownership marker, require that marker. A
-        // source without it is either not mounted or a different bucket.
+        // If the metadata records that the source bucket has the ownership marker, require that marker. If
+        // the marker is missing, either the source's storage is not mounted or the wrong bucket is
+        // configured.
         let known = identity.map(|Identity(claim)| claim).filter(|claim| claim.is_placed);
         let claimed =
             identity.map(|Identity(claim)| ExpectedOwner { is_placed: false, is_used: false, ..claim });
@@ -226,9 +227,9 @@ impl ObjectMigration {
         Ok(())
     }
 
-    /// Deletes each copied object from the target if the source no longer has it. `there` is the number of
-    /// objects in the source. If `there` equals the number of recorded objects, no request is sent to either
-    /// bucket.
+    /// Deletes from the target each copied object that the source no longer has. `there` is the number of
+    /// objects in the source. If `there` equals the number of objects recorded as copied, there is nothing to
+    /// delete, and no request is sent to either bucket.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
         let mut left = copied_objects();

@@ -1,6 +1,6 @@
 //! Tests that a migration ends with the target equal to the source. This must hold even if the migration is
-//! killed between any two batches, the source changes, and commits have unknown outcomes. Also tests that
-//! each problem that stops a migration is reported with a specific error.
+//! killed between any two batches, if the source changes meanwhile, and if commits have unknown outcomes.
+//! Also tests that a migration reports a specific error for each problem that stops it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Claims: a worker takes a due entry and has exclusive access to it until the worker ends the claim, or
-//! until the node's heartbeat stops. Every write by the holder checks that the claim is still valid.
+//! until the node's heartbeat stops. Every write by that worker checks that the claim is still valid.
 
 use std::sync::atomic::Ordering;
 
@@ -30,8 +30,8 @@ pub struct Claim {
 const FIRST_EPOCH: u64 = 1;
 
 impl Queue {
-    /// Claims at most `limit` entries that are due at `now`. Also returns entries that this node tried to
-    /// claim earlier without learning whether the commit succeeded, including the entries passed to
+    /// Claims at most `limit` entries that are due at `now`. In addition, returns entries that this node
+    /// tried to claim in an earlier commit with an unknown outcome. These include the entries passed to
     /// [`Queue::note_unknown_claim`].
     pub async fn claim_due(&self, now: Timestamp, limit: usize) -> Result<Vec<Claim>> {
         let mut claims = Vec::new();
@@ -99,8 +99,8 @@ impl Queue {
         Ok(due.into_iter().filter(|id| !unreadable.contains(*id)).take(limit).collect())
     }
 
-    /// Claims the entries in `unknown_claims` and clears that list. The list is kept for the next call after
-    /// a temporary error, such as an unknown commit outcome, or if the caller is cancelled.
+    /// Claims the entries in `unknown_claims` and clears that list. If a temporary error occurs (such as an
+    /// unknown commit outcome), or if the caller is cancelled, the list is kept for the next call.
     async fn claim(&self, horizon: &mut DueIndexCache, now: Timestamp) -> Result<Vec<Claim>> {
         let ids = &horizon.unknown_claims;
         if ids.is_empty() {
@@ -137,7 +137,7 @@ impl Queue {
         let incarnation = self.inner.incarnation;
         if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
             // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write the heartbeat
-            // again, so that they see that this node is running.
+            // again to show them that this node is still running.
             beat(tx, incarnation);
         }
         let mut claims = Vec::new();
@@ -151,8 +151,8 @@ impl Queue {
                 head => head?,
             };
             let head = match before.claim {
-                // The entry was claimed by an earlier attempt with unknown outcome, so no worker has the
-                // entry yet.
+                // An earlier attempt by this node claimed the entry. The outcome of that attempt was unknown,
+                // so the entry has not been passed to a worker yet.
                 Some(holder) if holder == incarnation => before,
                 None if !before.held && before.due <= now => {
                     let head =
@@ -200,7 +200,8 @@ impl Queue {
         claimed_header(&mut self.inner.db.begin(), claim).await.map(|_| ())
     }
 
-    /// Writes a new payload and keeps the claim. `NotFound` as with [`Queue::check_claim`].
+    /// Writes a new payload and keeps the claim. Fails with `NotFound` if the claim is no longer valid (see
+    /// [`Queue::check_claim`]).
     pub async fn update(&self, claim: &Claim, payload: &Bytes) -> Result<()> {
         self.inner.db.run(async |tx| self.update_in(tx, claim, payload).await).await
     }
@@ -212,8 +213,8 @@ impl Queue {
         entry::set_payload(tx, claim.entry.id, payload, false)
     }
 
-    /// Ends the claim and makes the entry due again at `due`, with this payload. `NotFound` as with
-    /// [`Queue::check_claim`].
+    /// Ends the claim and makes the entry due again at `due`, with this payload. Fails with `NotFound` if the
+    /// claim is no longer valid (see [`Queue::check_claim`]).
     pub async fn reschedule(&self, claim: &Claim, due: Timestamp, payload: &Bytes) -> Result<()> {
         self.inner.db.run(async |tx| self.reschedule_in(tx, claim, due, payload).await).await
     }
@@ -235,7 +236,8 @@ impl Queue {
         Ok(())
     }
 
-    /// Ends the claim and deletes the completed entry. `NotFound` as with [`Queue::check_claim`].
+    /// Ends the claim and deletes the completed entry. Fails with `NotFound` if the claim is no longer valid
+    /// (see [`Queue::check_claim`]).
     pub async fn remove(&self, claim: &Claim) -> Result<()> {
         self.inner.db.run(async |tx| self.remove_in(tx, claim).await).await
     }

@@ -31,8 +31,8 @@ impl DueIndexCache {
             if *seen == Some(now) {
                 continue;
             }
-            // Forget the counter's value until all of its shards have been read, so that an interrupted
-            // refresh is repeated.
+            // Each counter covers several shards. Forget the counter's value until all of those shards have
+            // been read, so that an interrupted refresh is repeated.
             *seen = None;
             for shard in (number..SHARDS).step_by(SIGNALS.into()) {
                 self.first_due[usize::from(shard)] = first_due(tx, shard, unreadable).await?;

@@ -72,7 +72,7 @@ pub(in crate::mailstore) struct WordTable {
     pub(super) messages: Vec<IndexedMessage>,
 }
 
-/// A message of a part, and where its text is.
+/// A message in an index part, and the location of the message's text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct IndexedMessage {
     pub(super) uid: Uid,
@@ -127,7 +127,7 @@ impl WordTable {
         Ok(Self { words, starts, postings, ends, messages })
     }
 
-    /// Returns the memory that the table takes.
+    /// Returns the table's memory usage in octets.
     pub(in crate::mailstore) fn memory_octets(&self) -> usize {
         let lists = 4 * (self.starts.len() + self.ends.len());
         self.words.len() + self.postings.len() + lists + self.messages.len() * size_of::<IndexedMessage>()

@@ -1,13 +1,13 @@
 //! Divides a text into words. A needle (the text searched for) is divided in the same way, and its words are
-//! looked up among the words of the text. Which characters count as letters therefore affects only the size
-//! of the index. It never changes which messages match.
+//! looked up among the words of the text. So the definition of a letter affects only the size of the index,
+//! and never changes which messages match.
 
 use std::ops::Range;
 
 /// Longest word, in characters. Longer ones are stored in pieces of this length.
 const WORD_CHARACTERS: usize = 64;
-/// Number of characters by which two neighbouring pieces overlap. So any substring of this length is
-/// contained in one piece.
+/// Number of characters by which two neighbouring pieces overlap. Any substring of at most this length is
+/// therefore fully contained in some piece.
 pub(super) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
 
 /// A run of characters of one kind.

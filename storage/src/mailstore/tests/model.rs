@@ -29,12 +29,13 @@ pub(super) type Mailboxes = [Naive; 3];
 /// Index of the mailbox that is deleted and created again.
 pub(super) const LAST: usize = 2;
 
-/// Size of a summary in octets. A batch of [`LARGE`] messages with such summaries exceeds one transaction.
+/// Size of a large message summary in octets. A batch of [`LARGE`] messages with such summaries does not fit
+/// in one transaction.
 pub(super) const LARGE_SUMMARY_OCTETS: usize = 60_000;
 pub(super) const LARGE: usize = SINGLE_COMMIT_OCTETS / LARGE_SUMMARY_OCTETS + 5;
 
-// `room` is the remaining quota in octets. `set` is the first UID of a range and the number of UIDs that
-// follow it.
+// `room` is the remaining quota in octets. `set` is a UID range, given as its first UID and the number of
+// further UIDs.
 #[derive(Debug, Clone)]
 pub(super) enum Command {
     Deliver { room: Option<u64> },
@@ -160,8 +161,9 @@ pub(super) fn flags_of(bits: u8) -> Flags {
 }
 
 impl Command {
-    /// Adapts the command to run concurrently with another one. Removes the quota, because concurrent
-    /// commands may exceed it. Also restricts the command's UID set to UIDs that the client has seen.
+    /// Adapts the command to run concurrently with another one. Removes the quota, because two concurrent
+    /// commands are allowed to exceed it together. Also restricts the command's UID set to UIDs that the
+    /// client has seen.
     pub(super) fn beside_another(mut self, seen: &Mailboxes) -> Self {
         let within = |mailbox: usize, set: &mut (u32, u32)| {
             let last = seen[mailbox].last_uid.max(1);
@@ -310,8 +312,8 @@ pub(super) fn expected(mailboxes: &mut Mailboxes, done: &Done, size: u64) -> Out
     }
 }
 
-/// Returns the mailbox and the first UID if the command used a bulk insert. A bulk insert leaves a gap in the
-/// UIDs, and the store chooses the size of the gap.
+/// If the command used a bulk insert, returns the target mailbox and the first inserted UID. A bulk insert
+/// leaves a gap in the UIDs, and the store chooses the size of the gap.
 pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usize, u32)> {
     let (to, filed) = match (&done.command, &done.outcome) {
         (Command::Append { mailbox, .. }, Outcome::Filed(filed)) => (*mailbox, filed),
@@ -322,9 +324,10 @@ pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usiz
     first.map(|first| (to, *first))
 }
 
-/// Applies a COPY that used a bulk insert. Such a COPY reads its messages in batches, so each copy may or may
-/// not include the changes of a concurrent command. `early` is the state before that command, and `late` is
-/// the state after it. Returns false if the COPY's result cannot be explained by these two states.
+/// Applies a COPY that used a bulk insert. Such a COPY reads its messages in batches, so each copied message
+/// may or may not reflect the changes of a concurrent command. `early` is the state before the concurrent
+/// command, and `late` is the state after it. Returns false if the COPY's result cannot be explained by these
+/// two states.
 pub(super) fn copied_between(
     mailboxes: &mut Mailboxes,
     done: &Done,

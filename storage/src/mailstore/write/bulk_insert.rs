@@ -128,7 +128,8 @@ impl BulkInsertBatch {
     }
 }
 
-/// Reads the mailbox's UID reservation, which is the value of the deferred task with the key `work`.
+/// Reads the mailbox's UID reservation. It is stored as the value of a deferred task, and `work` is the key
+/// of that task.
 async fn reserved_by(tx: &mut Transaction, work: &[u8]) -> Result<Option<UidReservation>> {
     tx.get(work).await?.map(|value| UidReservation::decode(&value)).transpose()
 }
@@ -155,8 +156,9 @@ impl MailStore {
                 return Err(Error::Overloaded("a bulk insert into this mailbox is in progress".into()));
             }
             let count = u32::try_from(messages).ok();
-            // Leave a gap between UIDNEXT and the reserved UIDs, so that deliveries can continue. The gap
-            // shrinks as the mailbox runs out of UIDs, so that large copies do not use up the remaining UIDs.
+            // Leave a gap between UIDNEXT and the reserved UIDs, so that deliveries can use the UIDs in the
+            // gap meanwhile. The gap is smaller in a mailbox with few UIDs left, so that repeated bulk
+            // inserts do not use them up.
             let gap = ((u32::MAX - edit.counters.uid_next) >> 16).clamp(1_024, BULK_INSERT_UID_GAP);
             let first_uid = edit.counters.uid_next.checked_add(gap);
             let fits = first_uid.zip(count).filter(|(first, count)| first.checked_add(*count + 1).is_some());
@@ -214,8 +216,8 @@ impl MailStore {
             } else {
                 let filled = UidReservation { count: block.next - block.first_uid(), ..block.reservation };
                 edit.publish(filled, block.counters, &block.changes);
-                // Always schedule the mailbox for the indexing of attached documents. The indexer finds out
-                // whether the new messages really contain any.
+                // Always schedule the indexing of attached documents for this mailbox. The indexer checks
+                // whether the new messages really contain any documents.
                 schedule_documents(tx, mailbox);
             }
             tx.clear(block.work().key());
@@ -247,8 +249,8 @@ impl MailStore {
 
     /// Rolls back a bulk insert in three steps. First it clears the owner of the UID reservation, so that the
     /// insert can no longer be filled or published. Then it deletes the messages, and finally it releases the
-    /// UIDs. Does nothing if the mailbox has a different reservation by now, because the old reservation's
-    /// UIDs may then belong to published messages.
+    /// UIDs. Does nothing if `reservation` is no longer the mailbox's current reservation, because its UIDs
+    /// may then belong to published messages.
     pub(in crate::mailstore) async fn roll_back_bulk_insert(
         &self,
         mailbox: MailboxKey,
@@ -289,7 +291,7 @@ impl MailStore {
         reservation: Option<UidReservation>,
     ) -> Result<()> {
         let key = keys::counters(mailbox);
-        // A mailbox deleted meanwhile has no reservation to change.
+        // If the mailbox has been deleted meanwhile, there is no reservation to change.
         if let Some(value) = tx.get(&key).await? {
             let record = CountersRecord { reservation, ..CountersRecord::decode(&value)? };
             tx.set(key, record.encode());

@@ -13,8 +13,8 @@ use crate::types::{MailboxKey, OperationId};
 use crate::{Error, Result};
 
 impl MailStore {
-    /// Runs an idempotent closure, which records the results of its operations itself. Updates the views of
-    /// the mailboxes in `scope` before it returns.
+    /// Runs and commits an idempotent closure. The closure itself must record the results of its operations.
+    /// Updates the views of the mailboxes in `scope` before it returns.
     pub(in crate::mailstore) async fn commit_idempotent<T, F>(
         &self,
         scope: &[MailboxKey],
@@ -77,9 +77,9 @@ impl MailStore {
         T: Send,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
     {
-        // Holds the result of the last attempt that ran the closure. This result is correct even if a retry
-        // finds that an earlier attempt was committed. If a later attempt also ran the closure, it read the
-        // same state as the committed attempt, and then conflicted with that attempt's writes. The same state
+        // Holds the result of the last attempt that ran the closure. This result is correct even if the
+        // attempt that was committed is an earlier one. In that case the last attempt read the same state as
+        // the committed attempt, and then failed with a conflict on the committed writes. The same state
         // gives the same result, provided that the closure uses no clocks or random numbers.
         let last = Mutex::new(None);
         let once = async |tx: &mut Transaction| {

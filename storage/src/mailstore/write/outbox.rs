@@ -1,6 +1,6 @@
 //! The outbox is an optional log with one key per mailbox commit. It is meant for readers that follow all
-//! mailboxes, such as a standby, a push service or a search index. It is written only after a reader has
-//! registered. No such reader exists yet, so the outbox is currently unused.
+//! mailboxes, such as a standby, a push service or a search index. The outbox is written only after a reader
+//! has registered. No such reader exists yet, so the outbox is currently unused.
 
 use std::sync::atomic::Ordering;
 
@@ -25,9 +25,9 @@ pub(in crate::mailstore) fn outbox_key(mailbox: MailboxKey) -> (Bytes, usize) {
 }
 
 impl MailStore {
-    /// Makes the commits of this node write the outbox. The caller reads the entries and deletes them. Must
-    /// be called on every node, before its first commit; otherwise some commits will be missing from the
-    /// outbox.
+    /// Enables the outbox for the commits of this node. The caller is responsible for reading and deleting
+    /// the entries. Every node must call this before its first commit; otherwise some commits will be missing
+    /// from the outbox.
     pub fn register_outbox_reader(&self) {
         self.inner.has_outbox_reader.store(true, Ordering::Release);
     }
