@@ -1,9 +1,10 @@
 //! Heartbeats: each incarnation (one run of a node) regularly changes its own heartbeat. If another node sees
-//! a heartbeat stay unchanged for long enough, it takes over the claims of that incarnation. It measures this
-//! time on its own monotonic clock, so no wall clock is involved. A node that was only slow notices at its
-//! next write that it has lost its claims.
+//! a heartbeat stay unchanged for long enough, it takes over the claims of that incarnation. The observing
+//! node measures the time on its own monotonic clock, so no wall clock is involved. If the observed
+//! incarnation was merely slow and is still running, it notices at its next write that it has lost its
+//! claims.
 //!
-//! A heartbeat also states the data format that its process can read.
+//! A heartbeat also states which data format the process that wrote it can read.
 
 use std::collections::HashMap;
 
@@ -26,8 +27,9 @@ pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
 /// heartbeats that the first release wrote.
 const NUMBER_OCTETS: usize = 8;
 
-/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value.
-/// This holds even if the node keeps running after other nodes have deleted its heartbeat.
+/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value. A
+/// counter would not ensure this, because other nodes may delete the heartbeat of a node that is still
+/// running.
 pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
     let mut value = rand::random::<[u8; NUMBER_OCTETS]>().to_vec();
     value.push(DataFormat::CURRENT.octet());

@@ -1,5 +1,6 @@
-//! Queue ids that this installation is responsible for. They are recorded after a data loss and during a
-//! merge of queues, so that the queue of a former primary region can be merged without duplicates.
+//! Queue ids that this installation is responsible for. When the queue of a former primary region is merged
+//! into this queue, entries with these ids are skipped to avoid duplicates. The ids are recorded after a data
+//! loss and during such a merge.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -15,8 +16,8 @@ use crate::limits::{QUEUE_LISTED_BATCH, QUEUE_LISTED_OCTETS};
 use crate::types::QueueId;
 use crate::{Error, Result};
 
-/// Second octet of these keys. It must differ from the octets that identify id allocators, which
-/// [`crate::kv::data_loss`] stores at the same key position.
+/// Second octet of these keys. In the same subspace, [`crate::kv::data_loss`] uses the second octet to
+/// identify an id allocator. This value must differ from all of those octets.
 const QUEUE_IDS: u8 = b'q';
 
 fn key(id: QueueId) -> Bytes {
@@ -36,7 +37,7 @@ impl Queue {
         }
     }
 
-    /// Records ids, at most [`QUEUE_LISTED_BATCH`] at once.
+    /// Records ids in one transaction. Pass at most [`QUEUE_LISTED_BATCH`] ids per call.
     pub async fn add_known_ids(&self, ids: &[QueueId]) -> Result<()> {
         let record = async |tx: &mut Transaction| {
             ids.iter().for_each(|id| tx.set(key(*id), Bytes::new()));
@@ -55,8 +56,8 @@ fn log_unreadable(id: QueueId, error: &Error) {
     tracing::error!(%id, %error, "queue entry cannot be read, skipping it");
 }
 
-/// Returns the entries after the entry `after`, oldest first, from a database that is not open as a queue. An
-/// empty result means that there are no more.
+/// Reads entries directly from a database, without opening a [`Queue`] on it. Returns the entries that follow
+/// `after`, oldest first. An empty result means that there are no more.
 pub(crate) async fn read_entries(
     tx: &mut Transaction,
     after: Option<QueueId>,

@@ -1,7 +1,7 @@
 //! Tracks entries that this node added and claimed in a single commit with an unknown outcome. Such a commit
 //! can still take effect after a read has failed to find the entry: a leader that regains its quorum commits
-//! the rest of its log. No other worker would take the claimed entry, so this node keeps polling for the
-//! entry for a few minutes.
+//! the rest of its log. No other worker would take the claimed entry, so this node keeps polling for it for a
+//! few minutes.
 
 use tokio::time::Instant;
 

@@ -5,8 +5,8 @@
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
 //! them), heartbeats and the takeover of claims (when a node has stopped), entries that cannot be read,
 //! entries that may be committed late, the index of due times, and the wait for the next due entry. The
-//! module also stores each account's count of external recipients, and the queue ids that were known at a
-//! data loss.
+//! module also stores each account's count of external recipients, and the ids of the entries that were in
+//! the queue after a data loss.
 
 mod claim;
 mod due_index;

@@ -21,8 +21,8 @@ use crate::{Error, Result};
 /// Length of a counting period. A period begins with its first message.
 const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// Number of messages of one account that may be committed concurrently without an exact count. An exact
-/// count needs a read conflict on the counter. A message skips that conflict if the remaining limit is at
-/// least `PARALLEL` times the message's number of recipients.
+/// count needs a read conflict on the counter. The transaction omits this read conflict if the account's
+/// remaining allowance is at least `PARALLEL` times the message's number of recipients.
 const PARALLEL: u64 = 100;
 
 /// The number of external recipients of one message, and the daily limit of its sender.
@@ -65,7 +65,8 @@ fn count_of(value: &[u8]) -> Result<u64> {
 }
 
 impl SentRecipients {
-    /// Counts the recipients. `OverQuota` if the daily limit would be exceeded.
+    /// Adds the recipients to the account's count. Fails with `OverQuota` if the daily limit would be
+    /// exceeded.
     pub async fn count_in(&self, tx: &mut Transaction) -> Result<()> {
         let (key, now, recipients) = (key(self.account), tx.now().await?, u64::from(self.recipients));
         let stored = tx.get_snapshot(&key).await?.map(|value| SentRecord::decode(&value)).transpose()?;

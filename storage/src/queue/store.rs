@@ -36,8 +36,9 @@ impl Default for QueueConfig {
     fn default() -> Self {
         Self {
             single_node: false,
-            // Checks are 5 seconds apart. One check sees a stopped node's last heartbeat, and the timeout
-            // expires four checks later. That is at most 25 seconds after the heartbeat was written.
+            // Checks are 5 seconds apart. One check sees a stopped node's last heartbeat, and the fourth
+            // check after that finds the timeout expired. So the takeover begins at most 25 seconds after the
+            // heartbeat was written.
             takeover_timeout: Duration::from_secs(18),
             heartbeat_interval: Duration::from_secs(5),
         }
@@ -117,9 +118,9 @@ impl Queue {
         self.inner.clock.now()
     }
 
-    /// Adds an entry with a reference to its body. The transaction must also commit the body, or hold another
-    /// reference to it. Once the transaction commits, Sterna is responsible for the delivery (invariant I3,
-    /// docs/architecture.md). Fails with `TooLarge` if the payload is too long.
+    /// Adds an entry with a reference to its body. The same transaction must either commit the body or hold
+    /// another reference to the body. Once the transaction commits, Sterna is responsible for the delivery
+    /// (invariant I3, docs/architecture.md). Fails with `TooLarge` if the payload is too long.
     pub fn put(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         EntryHeader::of(entry).replace(tx, entry.id, None);
         self.inner.bodies.add_reference(tx, entry.body, Owner::Queue(entry.id));
@@ -205,8 +206,8 @@ impl Queue {
     }
 
     /// Replaces the entry's payload with the result of `rewrite`, and makes the entry due at `now`. An entry
-    /// on hold stays on hold. Fails with `NotFound` if there is no such entry, `Invalid` while a worker has
-    /// claimed it.
+    /// on hold stays on hold. Fails with `NotFound` if there is no such entry, and with `Invalid` while a
+    /// worker has claimed it.
     pub async fn rewrite(
         &self,
         id: QueueId,
@@ -229,8 +230,8 @@ impl Queue {
     }
 
     /// Deletes the entry, without delivery or report. A worker that has claimed it loses its claim. Fails
-    /// with `NotFound` if there is no such entry. The body of an unreadable entry stays stored, since only
-    /// the unreadable header contains the body's id.
+    /// with `NotFound` if there is no such entry. If the entry's header is unreadable, the body stays stored,
+    /// since the body's id is recorded only in that header.
     pub async fn cancel(&self, id: QueueId) -> Result<()> {
         let cancelled = self.inner.db.run_once(OperationId::random(), async |tx| {
             match entry::head(tx, id).await {

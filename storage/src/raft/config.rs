@@ -89,8 +89,8 @@ impl GroupConfig {
             // A restarted leader does not know which entries were committed, so it must be elected again.
             enable_leader_restore: Some(false),
             // The tree itself serves as the snapshot, so openraft never needs to build one on its own.
-            // `LogRetention` decides what is purged, and a voter gets a snapshot only if the entries that it
-            // needs are purged.
+            // `LogRetention` decides which log entries are purged. A voter gets a snapshot only if entries
+            // that it needs have been purged.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: u64::MAX,

@@ -1,6 +1,6 @@
 //! Implements the transaction interface on a member of a Raft group. Reads are served locally, at versions
-//! that the leader has confirmed, and commits go to the leader. While this member cannot serve, it sends its
-//! requests to the other voters, as a node without a replica does.
+//! that the leader has confirmed, and commits go to the leader. While this member cannot serve requests
+//! itself, it sends them to the other voters, just as a node without a replica does.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -72,7 +72,8 @@ impl Group {
         }
     }
 
-    /// Returns a read version after this member has applied it. Returns `None` if it lags.
+    /// Gets the read index from the leader, waits until this member has applied the log up to that index, and
+    /// returns the resulting read version. Returns `None` if this member lags.
     pub(super) fn read_version_local(&self) -> BoxFuture<'_, Result<Option<Version>>> {
         let route = self.route.clone();
         let round = move || {

@@ -9,24 +9,24 @@
 //!   receives requests from the transport's server.
 //! - [`Group::bootstrap`] creates the group, once, from nodes that have opened it with empty folders. Later
 //!   members open it with an empty folder, under an id that was never used. They then join through
-//!   [`Group::add_learner`] or [`Group::add_voter`]. Both calls work on any member, and so do
+//!   [`Group::add_learner`] or [`Group::add_voter`]. Both methods can be called on any member, and so can
 //!   [`Group::remove`], [`Group::transfer`] and [`Group::status`].
 //! - A [`Group`] is the [`crate::kv::Engine`] of a member. Nodes without a replica use [`RemoteEngine`].
 //!   [`crate::kv::LocalReplica`] reads a member's own state without other nodes.
 //! - [`Group::close`] transfers the leadership and shuts down gracefully. A group that stopped (disk full,
 //!   log damaged) gives the reason in its status, and its engine sends requests to the other voters. Close
-//!   it, and open it again once the cause is removed.
+//!   such a group, and open it again once the cause is fixed.
 //! - After the permanent loss of a majority, `inspect` and `force_single_voter` let the group continue with
 //!   one survivor.
-//! - A folder that lacks data that its node has acknowledged is called an old copy. [`ReplicaFolder`]
-//!   replaces it with an empty folder before the group is opened. [`Group::add_voter`] then removes the node
-//!   from the group and adds it again.
+//! - If a node has acknowledged data that its folder no longer contains, the folder is called an old copy.
+//!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
+//!   [`Group::add_voter`] then removes the node from the group and adds it again.
 //!
 //! # Reading order
 //!
 //! - Requests between nodes: `Transport`, the binary encoding `Wire`, `GroupRequest`, `GroupClient`,
 //!   `GroupRegistry` (server side), `Router`, `Coalescer`.
-//! - Storage for openraft: `TypeConfig`, `HardStateFile`, `ReplicaIdentity`, `LogStore` with `EntryCache`,
+//! - Storage for openraft: `type_config`, `HardStateFile`, `ReplicaIdentity`, `LogStore` with `EntryCache`,
 //!   `StateMachine` with `TreeOpener` and `MemberHistory`.
 //! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
 //! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,

@@ -34,8 +34,8 @@ impl Group {
     /// Opens the folder. The node takes part in the group once the members contact it.
     ///
     /// Fails with `Unavailable` if another process has opened the folder, and with `Invalid` if the folder
-    /// belongs to another group or node. Fails with `Corrupt` if durable data is lost. The node must then not
-    /// vote again, and has to rejoin with an empty folder under a new id.
+    /// belongs to another group or node. Fails with `Corrupt` if durable data is lost. After `Corrupt` the
+    /// node must not vote again, and has to rejoin with an empty folder under a new id.
     // The future is boxed so that openraft is compiled here. Otherwise each calling crate would compile it.
     pub fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> BoxFuture<'static, Result<Arc<Self>>> {
         let log = wal::Config::new(config.path.join("log"));

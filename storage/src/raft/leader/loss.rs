@@ -17,7 +17,8 @@ impl Group {
     pub(in crate::raft) async fn misses(&self, node: NodeId) {
         let Some(vote) = self.vote_for(node) else { return };
         // This voter must drop its leader lease, and openraft does that only on a leadership transfer. So
-        // request a transfer to the node that is already the leader, which makes no node a candidate.
+        // request a transfer to the node that is already the leader. Such a transfer does not turn any node
+        // into a candidate.
         let released = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, node.0, None)).await;
         if released.is_err() {
             return;
@@ -37,8 +38,9 @@ impl Group {
         }
     }
 
-    /// Returns this voter's vote if `node` is the leader according to that vote. `None` while this folder is
-    /// not a member: see `watch_membership`.
+    /// Returns this voter's vote if `node` is the leader according to that vote. Returns `None` while this
+    /// replica is not a member of the group, because it must not start elections then (see
+    /// `watch_membership`).
     fn vote_for(&self, node: NodeId) -> Option<Vote> {
         if !self.is_member() {
             return None;

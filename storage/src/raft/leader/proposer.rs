@@ -1,7 +1,7 @@
 //! The leader's commit thread. Checks waiting transactions for conflicts, including conflicts with
-//! transactions in flight. Proposes the writes of the conflict-free transactions as one entry. At most two
-//! entries are in flight. On a node that is not the leader, the thread rejects commits with `NotLeader`, and
-//! callers go to the leader.
+//! transactions in flight. Proposes the writes of the conflict-free transactions as one Raft log entry. At
+//! most two entries are in flight. On a node that is not the leader, the thread rejects commits with
+//! `NotLeader`, and the callers then retry on the leader.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -151,8 +151,8 @@ impl Proposer {
     }
 }
 
-/// Reports a proposal's outcome when this value is dropped. So if the runtime ends before the outcome is
-/// known, `Unknown` is still reported.
+/// Guard that reports a proposal's outcome when the guard is dropped. If the runtime shuts down before the
+/// outcome is known, the guard reports `Unknown`.
 struct OutcomeReporter {
     inbox: Arc<CommitQueue<Event>>,
     number: u64,

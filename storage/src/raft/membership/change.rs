@@ -46,14 +46,15 @@ impl Group {
     }
 
     /// Adds the node as a learner, which keeps a current replica and has no vote. The node must have opened
-    /// the group with an empty folder, and no other folder may ever have used its id. `Exists` otherwise.
+    /// the group with an empty folder, and no other folder may ever have used the node's id. Otherwise the
+    /// call fails with `Exists`.
     pub async fn add_learner(&self, node: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::AddLearner(node.0)).await
     }
 
     /// Makes the node a voter, after first adding it as a learner (see [`Group::add_learner`]). Fails with
-    /// `Unavailable` if it does not catch up in time. Copying then continues, and a later call completes the
-    /// change.
+    /// `Unavailable` if the node does not catch up in time. The node then keeps catching up as a learner, and
+    /// a later call makes it a voter.
     ///
     /// If the node is already a member but has replaced its folder, it is first removed from the group.
     /// [`Group::add_learner`] does the same.
@@ -81,9 +82,9 @@ impl Group {
         self.as_leader(replaced.await)
     }
 
-    /// Makes the voter a learner: it keeps a current replica and has no vote. Only the leader can do this:
-    /// `Unavailable` on other members. If `node` is the leader itself, the call only transfers the
-    /// leadership.
+    /// Makes the voter a learner: it keeps a current replica and has no vote. Fails with `Unavailable` if
+    /// this member is not the leader. If `node` is the leader itself, the call transfers the leadership but
+    /// does not demote the node.
     pub async fn demote(&self, node: NodeId) -> Result<()> {
         if node == self.config.node {
             self.transfer_to_best().await;
@@ -104,8 +105,8 @@ impl Group {
         self.raft.metrics().borrow_watched().membership_config.membership().get_joint_config().len() > 1
     }
 
-    /// Performs the second step of an unfinished change of voters. Only the leader can do this: `Unavailable`
-    /// on other members.
+    /// Performs the second step of an unfinished change of voters. Fails with `Unavailable` if this member is
+    /// not the leader.
     pub async fn finish_change(&self) -> Result<()> {
         let finished = self.change_members(|raft| async move {
             // An empty change moves the group to the new voters that the first step named.
@@ -124,7 +125,7 @@ impl Group {
         })
     }
 
-    /// Transfers the leadership to this voter.
+    /// Transfers the leadership to the voter `to`.
     pub async fn transfer(&self, to: NodeId) -> Result<()> {
         self.run_on_leader(AdminCommand::Transfer(to.0)).await
     }
@@ -288,9 +289,9 @@ impl Group {
         .await
     }
 
-    /// Changes the membership in a separate task, which finishes even if the caller stops waiting. This is
-    /// needed because a change of voters has two steps, and no other change may come between them. The task
-    /// first waits for changes in progress, including changes that an earlier leader began.
+    /// Changes the membership in a separate task, which finishes even if the caller stops waiting. The task
+    /// must finish because a change of voters has two steps, and no other change may come between them. The
+    /// task first waits for changes in progress, including changes that an earlier leader began.
     pub(in crate::raft) async fn change_members<C, F>(&self, change: C) -> Result<(), ChangeError>
     where
         C: Fn(Raft<Types, StateMachine>) -> F + Send + 'static,
@@ -404,7 +405,8 @@ impl Group {
     }
 
     /// If this node leads, transfers the leadership to the responsive voter with the smallest lag. If several
-    /// have the same lag, it picks the next id after its own, wrapping around from the highest to the lowest.
+    /// voters have the same lag, picks the one with the next higher id after this node's id, wrapping around
+    /// from the highest id to the lowest.
     pub(in crate::raft) async fn transfer_to_best(&self) {
         if self.current_leader() != Some(self.config.node) {
             return;

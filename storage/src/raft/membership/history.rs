@@ -37,7 +37,7 @@ impl MemberHistory {
         wire::decode(FORMAT, octets)
     }
 
-    /// Returns how many times the group has been reduced to one survivor.
+    /// Returns how many times the group has been recovered from a single surviving member.
     pub(in crate::raft) fn era(&self) -> u64 {
         era_of(self.members.membership())
     }
@@ -60,8 +60,9 @@ impl MemberHistory {
 
     /// Checks that the folder with `incarnation` may be a member under the id `node`. Fails with `Exists` if
     /// the history records another folder for that id. As an exception, a folder that has replaced the
-    /// recorded one is accepted. The reason is that a lagging member does not have the replacement in its
-    /// history yet, and first learns of it from the new folder itself.
+    /// recorded one is accepted. This is needed because the member that runs the check may lag. Its history
+    /// then does not include the replacement yet, and it first learns of the replacement from the new folder
+    /// itself.
     pub(in crate::raft) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {
@@ -75,8 +76,8 @@ impl MemberHistory {
     }
 }
 
-/// Returns the era of a membership: how many times the group has been reduced to one survivor. This is the
-/// highest `era` among its members.
+/// Returns the era of a membership: how many times the group has been recovered from a single surviving
+/// member. This is the highest `era` among its members.
 pub(in crate::raft) fn era_of(members: &GroupMembership) -> u64 {
     members.nodes().map(|(_, voter)| voter.era).max().unwrap_or(0)
 }

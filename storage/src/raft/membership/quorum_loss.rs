@@ -40,9 +40,9 @@ pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
 }
 
 /// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, as proof that the
-/// caller has seen what may be lost. The other voters must never start again with their folders, since
-/// they would form a second group. All other voters and learners are removed; they can rejoin only with an
-/// empty folder under a new id. The group must be closed on this node.
+/// caller has seen what may be lost. The other voters must never start again with their existing folders,
+/// since they would form a second group. All other voters and learners are removed; they can rejoin only with
+/// an empty folder under a new id. The group must be closed on this node.
 pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {
     let mut closed = OfflineGroup::open(config).await?;
     let kept = closed.force_single_voter(config.node, accepted).await;
@@ -80,8 +80,8 @@ impl OfflineGroup {
 
     /// Appends two entries in a new term: a record of the data loss, then a membership with only this node.
     /// If a crash leaves only the first entry, the recovery must be repeated before any other voter starts.
-    /// The reason is that this log now has the highest term, so this node could win an election although it
-    /// may lack entries that the others acknowledged.
+    /// After such a crash, this node's log has the highest term. The node could therefore win an election
+    /// among the old voters, although it may lack entries that they acknowledged.
     async fn append_recovery(&mut self, NodeId(node): NodeId) -> Result<()> {
         let last = self.log.get_log_state().await?.last_log_id;
         let voted = self.log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);

@@ -10,10 +10,10 @@ use crate::raft::rpc::transport::NodeId;
 
 /// Reports the current voters to the router and the remote engine. The task ends when the group does.
 ///
-/// Allows elections once this folder is a member. Until then, a folder that replaces an old copy is receiving
-/// the group's history. At some point in that history the old copy, which has the same node id, may have been
-/// the only voter. If elections were already allowed, the node would elect itself as soon as it reached that
-/// point.
+/// Allows elections only once this folder is a member. This matters for a folder that replaces an old copy
+/// (an outdated folder with the same node id). The new folder receives the group's log before it becomes a
+/// member, and at some point in that log the old copy may have been the only voter. If elections were already
+/// allowed, the node would elect itself as soon as it reached that point.
 pub(in crate::raft) async fn watch_membership(group: Weak<Group>) {
     let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
     loop {
@@ -23,7 +23,7 @@ pub(in crate::raft) async fn watch_membership(group: Weak<Group>) {
             here.raft.runtime_config().elect(true);
         }
         let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();
-        // A node that is not a member yet knows no voters and keeps its seed nodes.
+        // A node that is not a member yet knows no voters and keeps sending requests to its seed nodes.
         if !voters.is_empty() {
             here.set_voters(voters);
         }

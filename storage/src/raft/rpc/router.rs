@@ -159,8 +159,8 @@ impl Router {
                         continue;
                     }
                 }
-                // Even a commit can be retried, because a node that returns `Unavailable` has not proposed
-                // it. A membership change is not retried, because it may have begun.
+                // Even a commit can be retried, because `Unavailable` means that the node has not proposed
+                // the commit. A membership change is not retried, because it may have begun.
                 Ok(Response::Failed(Error::Unavailable(text))) if !matches!(call, Request::Manage(_)) => {
                     trouble = text.into_owned();
                     self.known.lock().mark_failed(to);
@@ -214,9 +214,9 @@ impl Router {
     }
 }
 
-/// Returns the timeouts for a call to one node. If a request must not be resent, `CALL_TIMEOUT` limits only
-/// the sending. If the request is still unsent after that time, another node is tried. Once the request is
-/// sent, its response may take all the remaining time.
+/// Returns the timeouts for a call to one node. For a request that must not be resent, `CALL_TIMEOUT` applies
+/// only to sending it. If such a request is still unsent after `CALL_TIMEOUT`, another node is tried. Once it
+/// is sent, the response may take all of the remaining time (`left`).
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(limits::CALL_TIMEOUT), answer: left },

@@ -28,7 +28,7 @@ pub(in crate::raft) struct SnapshotPart {
 
 wire_fields!(SnapshotPart { transfer, vote, version, number, pairs, ending });
 
-/// What the snapshot includes: the last applied entry and the membership history.
+/// Metadata of a snapshot: the last log entry that the snapshot covers, and the membership history.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::raft) struct SnapshotTrailer {
     pub(in crate::raft) last: LogId,

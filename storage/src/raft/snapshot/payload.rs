@@ -22,16 +22,16 @@ pub(in crate::raft) enum SnapshotPayload {
 pub(in crate::raft) struct SnapshotReader {
     transfer: u64,
     whole: FullScan,
-    // The transfer ends when the free disk space falls below this many octets.
+    // The transfer is aborted when the free disk space falls below this many octets.
     reserve_octets: u64,
     number: u64,
     ending: SnapshotTrailer,
 }
 
 impl SnapshotReader {
-    /// Starts a transfer of all pairs of the scan. The trailer states which log entries the pairs include.
-    /// Log files cannot be deleted during a transfer, so they may fill the disk. The transfer therefore ends
-    /// with an error when less than `reserve_octets` are free.
+    /// Starts a transfer of all pairs of the scan. The trailer `ending` names the last log entry that is
+    /// reflected in these pairs. Log files cannot be deleted during a transfer, so they may fill the disk.
+    /// The transfer therefore ends with an error when less than `reserve_octets` are free.
     pub(in crate::raft) fn new(whole: FullScan, reserve_octets: u64, ending: SnapshotTrailer) -> Self {
         Self { transfer: rand::random(), whole, reserve_octets, number: 0, ending }
     }

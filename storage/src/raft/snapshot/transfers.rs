@@ -1,6 +1,6 @@
 //! Tracks members that are receiving a snapshot or catching up after one. As long as such a member responds,
-//! the log entries that it needs next are kept. Otherwise the log could be purged faster than a snapshot is
-//! sent, and the group would send snapshots forever.
+//! the log entries that it needs next are kept. Without this, those entries could be purged before the
+//! snapshot has arrived. The member would then need another snapshot, and this could repeat forever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ impl SnapshotTransfers {
     }
 
     /// Returns how long to wait after a failed transfer to `node`. An open snapshot blocks the deletion of
-    /// log files. Without this delay, a node that cannot store snapshots would cause constant transfers, and
-    /// log files would fill the sender's disk.
+    /// log files. Without the delay, transfers to a node that cannot store snapshots would follow each other
+    /// without a break, and log files would fill the sender's disk.
     pub(in crate::raft) fn retry_delay(&self, node: u64) -> Duration {
         let first = Backoff::new(limits::SNAPSHOT_BACKOFF_MAX, limits::SNAPSHOT_RETRY_MAX);
         self.backoffs.lock().entry(node).or_insert(first).next_delay()

@@ -1,7 +1,8 @@
-//! Hard state of a replica: vote, purge position, tree number and pending snapshot. The file has two equal
-//! halves with checksums. A change is written and synced to one half, and then to the other. So a power loss
-//! leaves either the old or the new state, and damage to one half loses nothing. If a write fails, the change
-//! is rejected. If a sync fails, the process exits, as it does when a sync of the log fails.
+//! Hard state of a replica: vote, purge position, tree number and pending snapshot. The file has two halves,
+//! and each half holds a copy of the state with a checksum. A change is written and synced to one half, and
+//! then to the other. So a power loss leaves either the old or the new state, and damage to one half loses
+//! nothing. If a write fails, the change is rejected. If a sync fails, the process exits, as it does when a
+//! sync of the log fails.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ pub(in crate::raft) struct HardState {
     /// Number of the tree with the current state.
     pub(in crate::raft) tree: u64,
     /// While a snapshot is being installed, the last log entry that the snapshot covers. Cleared once the log
-    /// starts after that entry.
+    /// has been purged up to and including that entry.
     pub(in crate::raft) received: Option<LogId>,
 }
 
@@ -58,9 +59,9 @@ fn path(folder: &Path) -> PathBuf {
 }
 
 impl HardStateFile {
-    /// Opens or creates the file. Fails with `Corrupt` if the content is lost. The content also counts as
-    /// lost if the file is missing but the log's folder exists, since the log's folder is created after this
-    /// file.
+    /// Opens or creates the file. Fails with `Corrupt` if the stored state is lost. This includes the case
+    /// that the file is missing while the log's folder exists. That folder is always created after this file,
+    /// so the file must have existed.
     pub(in crate::raft) fn open(
         files: &dyn FileSystem,
         folder: &Path,
@@ -91,7 +92,7 @@ impl HardStateFile {
     }
 
     /// Changes the state durably. This call blocks. Even if it returns an error, the change may have reached
-    /// the disk, and then takes effect after a restart.
+    /// the disk. In that case the change takes effect after a restart.
     pub(in crate::raft) fn change(&mut self, change: impl FnOnce(&mut HardState)) -> Result<()> {
         let mut held = self.held.clone();
         change(&mut held);
