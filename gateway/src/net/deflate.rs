@@ -1,7 +1,7 @@
 //! Compression of a connection in both directions with DEFLATE (RFC 4978, RFC 1951). The compressor takes
-//! about 300 KiB, so it exists only while there is something to send. The next write creates a new
-//! compressor. The peer does not notice this, because the output of a new compressor does not refer to
-//! earlier data.
+//! about 300 KiB, so it exists only while there is something to send. It is dropped when the connection waits
+//! for input, and the next write creates a new one. The peer does not notice this, because the output of a
+//! new compressor does not refer to earlier data.
 
 use std::io;
 

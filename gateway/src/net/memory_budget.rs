@@ -1,12 +1,13 @@
 //! Memory budget for message data of all sessions. It only counts octets and allocates nothing.
 //!
-//! Reservations are granted in FIFO order, so that small ones cannot starve a large one. After a timeout the
-//! caller gets an error, and its client gets a temporary failure.
+//! Reservations are granted in FIFO order, so that small ones cannot starve a large one. If a reservation is
+//! not granted before its timeout, the caller gets an error, and the session's client gets a temporary
+//! failure.
 //!
 //! The part of a reservation above 1 MiB counts as large. All large parts together may use at most three
-//! quarters of the budget. The rest stays available for small reservations, even while large ones are held or
-//! waiting. One client may use at most a quarter of the memory that is allowed for large parts. As an
-//! exception, a single reservation may exceed this share.
+//! quarters of the budget. The remaining quarter stays available for small reservations, even while large
+//! reservations are held or are waiting. One client may use at most a quarter of the memory that is allowed
+//! for large parts. As an exception, a single reservation may exceed this share.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -35,7 +36,8 @@ pub struct MemoryBudget {
     /// One semaphore per client, which limits the client's share of `large`. The key is the client's IPv4
     /// address or IPv6 /48. Only clients that use `large` have an entry.
     clients: Arc<Mutex<HashMap<Network, Arc<Semaphore>>>>,
-    /// Networks in which many clients share an address. The share per client does not apply there.
+    /// Networks in which many clients share an address. The per-client limit does not apply in these
+    /// networks.
     shared_sources: Arc<[Network]>,
 }
 
@@ -70,8 +72,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Exempts clients in these networks from the share per client, because many of these clients have the
-    /// same address.
+    /// Exempts clients in these networks from the per-client limit, because many of them share one IP
+    /// address.
     pub fn with_shared_sources(self, networks: Arc<[Network]>) -> Self {
         Self { shared_sources: networks, ..self }
     }

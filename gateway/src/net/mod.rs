@@ -4,8 +4,8 @@
 //! Reading order:
 //!
 //! - [`Listener`] accepts connections within [`ConnectionLimits`].
-//! - [`ProxyProtocol`] reads the client's address behind load balancers. [`AddressMonitor`] notices if client
-//!   addresses are hidden.
+//! - [`ProxyProtocol`] reads the client's address behind load balancers. [`AddressMonitor`] detects when the
+//!   server does not see the real addresses of its clients.
 //! - The protocol drivers read and write through [`Connection`] and [`Stream`].
 //! - [`ServerTls`] holds the certificates, and reloads them when they change. It also answers the challenges
 //!   of a certificate authority ([`ChallengeResponder`]).

@@ -89,8 +89,9 @@ impl ServerTls {
         Self { config: Arc::new(config), ..self.clone() }
     }
 
-    /// Loads the files that have changed since the last call, and returns them. If a pair of files is not
-    /// valid, its current certificate stays in use. This call may block on file I/O.
+    /// Loads the pairs of files that have changed since the last call, and returns each pair with the result
+    /// of loading it. If a pair is not valid, the certificate that was last loaded from it stays in use. This
+    /// call may block on file I/O.
     pub fn refresh(&self) -> Vec<LoadedFiles> {
         let (provider, mut sources) = (crypto_provider(), self.sources.lock());
         let refresh = |pair: &mut WatchedPair| Some((pair.files.clone(), pair.refresh(&provider)?));
@@ -101,8 +102,8 @@ impl ServerTls {
         changed
     }
 
-    /// Uses these certificates from a certificate authority, starting with the next handshake. They replace
-    /// the certificates that the previous call has set.
+    /// Uses the certificates in `issued`, which a certificate authority has issued, starting with the next
+    /// handshake. They replace the certificates that the previous call has set.
     pub fn use_issued(&self, issued: IssuedCertificates) {
         let mut sources = self.sources.lock();
         sources.issued = issued;

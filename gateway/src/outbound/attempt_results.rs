@@ -22,8 +22,8 @@ pub(super) struct AttemptResults {
     rejected_greeting: Option<RecipientFailure>,
     /// The failure from the most recent host that could not provide the TLS that the sender requires.
     unprotected: Option<RecipientFailure>,
-    /// Whether the hosts come from the configuration. If such hosts reject the connection, the mail waits
-    /// until the configuration is corrected.
+    /// Whether the hosts come from the configuration. A 5xx greeting from such a host is not a permanent
+    /// failure: the mail stays queued, so that an operator can correct the configuration.
     pub(super) is_configured_host: bool,
     /// Whether a later attempt may succeed. This is true if a host was skipped, or if a host failed for a
     /// reason other than a 5xx greeting or a lack of the required TLS.
@@ -66,9 +66,9 @@ impl AttemptResults {
         self.results.iter().any(|result| matches!(result, Some(RecipientResult::Relayed { .. })))
     }
 
-    /// Records the result for a recipient from the server at `address`. A policy refusal (5.7.z) is temporary
-    /// if it came over IPv6 and the host has an IPv4 address. Some servers permanently refuse IPv6 clients
-    /// without a PTR record, but accept the same clients over IPv4.
+    /// Records the result for a recipient from the server at `address`. A policy refusal (5.7.z) is treated
+    /// as temporary if it came over IPv6 and the host also has an IPv4 address. The reason is that some
+    /// servers permanently refuse IPv6 clients without a PTR record, but accept the same clients over IPv4.
     pub(super) fn set(&mut self, index: usize, result: RecipientResult, address: SocketAddr) {
         let result = match result {
             RecipientResult::Refused(refusal)
@@ -104,9 +104,9 @@ impl AttemptResults {
         self.rejected_greeting = Some(RecipientFailure { status: "5.3.2".into(), ..failure });
     }
 
-    /// Returns the result of each recipient. If every host of the destination greeted with 5xx (RFC 5321
-    /// §3.1: "No SMTP service here"), or no host provides the TLS that the sender requires (RFC 8689 §4.2.1),
-    /// temporary failures become permanent.
+    /// Returns the result of each recipient. Temporary failures become permanent if every host of the
+    /// destination greeted with 5xx (RFC 5321 §3.1: "No SMTP service here"). They also become permanent if no
+    /// host provides the TLS that the sender requires (RFC 8689 §4.2.1).
     pub(super) fn finish(mut self) -> Vec<RecipientResult> {
         if self.is_without_ipv4 {
             let pending: Vec<usize> = self.pending().collect();

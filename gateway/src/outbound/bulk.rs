@@ -2,8 +2,9 @@
 //! has many deliveries in progress at once.
 //!
 //! All mail needs a delivery permit. Bulk mail must first get a separate bulk permit. Both kinds of permits
-//! have the same limits, so bulk mail can use all connections while there is no other mail. Excess bulk mail
-//! waits for a bulk permit, so it does not queue in front of other mail.
+//! have the same limits, so bulk mail can use all connections while there is no other mail. Bulk mail beyond
+//! these limits waits for a bulk permit, not for a delivery permit. It therefore does not queue in front of
+//! other mail.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -2,9 +2,10 @@
 //! turn.
 //!
 //! All destinations share a fixed number of places for waiting deliveries. A destination gets another place
-//! only while more places are free than it already holds. Each additional slow destination therefore gets
-//! fewer places, and some places are left for other destinations. A delivery that gets no place returns to
-//! the queue, and is retried when its destination is likely to have capacity.
+//! only if the number of free places is greater than the number that it already holds. Each additional slow
+//! destination therefore gets fewer places than the previous one, and some places are left for other
+//! destinations. A delivery that gets no place returns to the mail queue, and is retried when its destination
+//! is likely to have capacity.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,7 +33,8 @@ pub(super) struct ConcurrencyLimits {
 pub(super) struct Concurrency {
     destinations: Mutex<HashMap<String, Arc<DestinationLimit>>>,
     total: Arc<Semaphore>,
-    /// Number of waiting deliveries. This lock also protects changes to the counts of each destination.
+    /// Number of waiting deliveries. This lock is also held while the `waiting` count of a destination is
+    /// changed.
     waiting: Mutex<usize>,
     limits: ConcurrencyLimits,
 }

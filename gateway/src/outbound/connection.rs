@@ -101,7 +101,8 @@ pub(super) struct ConnectOptions<'a> {
     pub(super) rule: &'a RouteRule,
     /// Determines which source address is used.
     pub(super) sender: SenderKey,
-    /// The route's policy, or `Off` after a failed handshake.
+    /// Normally the route's policy. An opportunistic policy becomes `Off` after a failed handshake, and
+    /// `Required` if TLS has recently worked with this address.
     pub(super) tls: TlsPolicy,
     pub(super) login: Option<ClientCredentials>,
 }
@@ -118,8 +119,8 @@ impl ConnectOptions<'_> {
         ClientConfig { helo_name, lmtp: false, tls, login: self.login.clone() }
     }
 
-    /// Creates a socket that is bound to a source address. The order of the source addresses depends on the
-    /// sender; the first address that this machine has is used.
+    /// Creates a socket that is bound to a source address. The route's source addresses are tried in an order
+    /// that depends on the sender. The first one that can be bound on this machine is used.
     fn socket(&self) -> Result<(TcpSocket, Option<&SourceAddress>), ConnectionError> {
         let socket = if self.address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
         let socket = socket.map_err(ConnectionError::Connect)?;
@@ -269,9 +270,10 @@ impl ClientConnection {
         }
     }
 
-    /// Sends one message. Calls `may_end` before the final dot, because the dot passes responsibility for the
-    /// message to the other server. The time limit in `time` applies only up to the dot. After the dot, only
-    /// the reply timeout applies, because giving up early could cause the message to be sent twice.
+    /// Sends one message. Before the final dot, calls `may_end` to check that this node still has the claim
+    /// on the queue entry, because the dot passes responsibility for the message to the other server. The
+    /// time limit in `time` applies only up to the dot. After the dot, only the reply timeout applies,
+    /// because giving up early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
         request: OutgoingTransaction,

@@ -20,8 +20,8 @@ pub(super) struct ConnectionCache {
 
 #[derive(Default)]
 struct Idle {
-    /// The idle connections, oldest first. The connections are boxed, because removing one from the middle
-    /// moves its neighbours.
+    /// The idle connections, oldest first. Removing a connection from the middle moves its neighbours, so the
+    /// connections are boxed to make these moves cheap.
     sessions: VecDeque<Box<ClientConnection>>,
     /// Set at shutdown: further connections are not cached.
     is_closed: bool,
@@ -39,8 +39,9 @@ impl ConnectionCache {
     }
 
     /// Removes and returns the most recently used idle connection that belongs to this route and leads to
-    /// this address. The connection must use the source address that is selected for the sender. If the route
-    /// verifies certificates, the connection must also have verified the certificate for this host name.
+    /// this address. The connection's `first_source` must be the source address that this sender would try
+    /// first. If the route verifies certificates, the connection must also have verified the certificate for
+    /// this host name.
     pub(super) fn take_idle(
         &self,
         rule: &RouteRule,

@@ -49,7 +49,7 @@ impl From<RouteError> for RecipientFailure {
 
 /// Returns whether the server has reached its limit of recipients per transaction. The server then replies
 /// 452 or 552, and the enhanced status is x.5.z or absent. With any other enhanced status, such as "mailbox
-/// full", these codes refuse only that recipient.
+/// full", a 452 or 552 concerns only the recipient of this RCPT.
 fn is_recipient_limit(outcome: &RecipientReply) -> bool {
     let reply = match outcome {
         RecipientReply::Refused(reply) if reply.code == 452 => reply,
@@ -92,8 +92,8 @@ pub(super) struct DestinationAttempt<'r> {
 enum Next {
     /// Try the next address.
     Address,
-    /// Like `Address`, but the address just tried does not count towards the limit on addresses per host. It
-    /// was in backoff or greeted with 5xx, so it took almost no time.
+    /// Like `Address`, but the address just tried does not count towards the limit on addresses per host.
+    /// That address was in backoff, or its server sent a 5xx greeting, so trying it took almost no time.
     UncountedAddress,
     Stop,
 }
@@ -150,9 +150,9 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Tries a limited number of a host's addresses, which leaves time for other hosts. An address goes last
-    /// if recent attempts at it left recipients undelivered. Later attempts therefore reach the other
-    /// addresses too.
+    /// Tries a limited number of a host's addresses, which leaves time for other hosts. An address is moved
+    /// to the end of the order if recent attempts at that address left recipients undelivered. Later attempts
+    /// therefore reach the other addresses too.
     async fn try_host(&mut self, host: &RouteHost) -> Next {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();
@@ -320,8 +320,8 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Returns whether the server rejects mail for lack of TLS (RFC 3207 §4). This happens if TLS was not
-    /// used because an earlier handshake failed. The next handshake may work.
+    /// Returns whether the server rejects mail for lack of TLS (RFC 3207 §4). This happens when an earlier
+    /// handshake failed, and this connection therefore did not use STARTTLS. The next handshake may work.
     fn requires_tls(&self, outcome: &RecipientReply, session: &ClientConnection) -> bool {
         let is_told = matches!(outcome, RecipientReply::Refused(reply) if reply.code == 530);
         is_told

@@ -12,8 +12,8 @@ use crate::reports::{AppliedTlsPolicy, ObservedConnection};
 use crate::smtp::client::ClientError;
 
 /// Returns what to report about an attempt to connect. Returns `None` if the attempt failed before TLS. Also
-/// returns `None` if the TLS policy comes from the configuration or the sender, and not from the receiving
-/// domain. `tested` is the domain's MTA-STS policy if that policy is in testing mode.
+/// returns `None` if the TLS policy was set by the configuration or by the sender, rather than by the
+/// receiving domain. `tested` is the domain's MTA-STS policy if that policy is in testing mode.
 pub(super) fn observe(
     rule: &RouteRule,
     tested: Option<&TestedPolicy>,

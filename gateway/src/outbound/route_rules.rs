@@ -123,8 +123,9 @@ impl RouteRule {
         interleave(first, second)
     }
 
-    /// Returns whether the configuration names a relay host or requires a verified certificate. A 5xx
-    /// greeting then indicates a configuration error, so mail must wait until the error is corrected.
+    /// Returns whether this route is configured with a relay host, or configured to require a verified
+    /// certificate. On such a route, a 5xx greeting indicates a configuration error, so mail must wait until
+    /// the error is corrected.
     pub(super) fn is_configured_host(&self) -> bool {
         self.config.relay.is_some() || (self.config.tls.verifies_hosts() && self.required_by.is_none())
     }

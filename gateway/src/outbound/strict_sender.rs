@@ -13,8 +13,8 @@ use crate::limits::STRICT_SENDER_TIMEOUT;
 use crate::net::{TlsError, VerifiedTls};
 
 /// A test client that sends no mail. It verifies the certificate only after the handshake, so that a bad
-/// certificate does not fail the handshake. After a failed handshake, the tested Sterna server would stop
-/// offering STARTTLS to this client's IP address, which other senders may share.
+/// certificate does not fail the handshake. After a failed handshake, the Sterna server under test would stop
+/// offering STARTTLS to this client's IP address. That would also affect other senders with the same address.
 pub struct StrictSender {
     rule: RouteRule,
     verifier: VerifiedTls,
