@@ -36,8 +36,8 @@ pub(super) fn with_verifier(
     Ok(Arc::new(config))
 }
 
-/// Returns the configuration for hosts that must prove their name. Trusts the system's CAs, and those of the
-/// PEM file `authority`.
+/// Returns the configuration for hosts that must present a valid certificate for their name. Trusts the
+/// system's CAs and the CAs in the PEM file `authority`.
 pub fn verified(authority: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     Ok(trusting(authority)?.config().clone())
 }
@@ -72,9 +72,9 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
 #[derive(Debug)]
 struct AnyCertificate {
     provider: Arc<CryptoProvider>,
-    // Whether the handshake signature is verified. The check is off for opportunistic TLS, because rustls
-    // cannot read certificates of X.509 version 1 or with RSA keys below 2,048 bits. With such a certificate
-    // the check would fail the handshake, and the mail would be sent in plaintext.
+    // Whether the handshake signature is verified. The check is off for opportunistic TLS, because rustls can
+    // read neither X.509 version 1 certificates nor certificates with RSA keys below 2,048 bits. With such a
+    // certificate the check would fail the handshake, and the mail would be sent in plaintext.
     checks_signature: bool,
 }
 

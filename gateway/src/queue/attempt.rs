@@ -38,8 +38,8 @@ impl Worker {
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let due = recipients_to_try(&envelope, self.inner.parts.queue.now());
         let servers = self.mailbox_servers(id, &envelope).await;
-        // If mail from outside cannot be delivered to a recipient's mailbox server, the mail is put on hold
-        // and the sender gets no DSN.
+        // Set `was_held` for mail from an external sender to a relay domain. If the delivery to the domain's
+        // mailbox server then fails, the mail is put on hold and the sender gets no DSN.
         envelope.was_held |= servers.has_any() && envelope.origin.account.is_none();
         let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
         let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
@@ -72,7 +72,8 @@ impl Worker {
     }
 
     /// Returns the time at which an administrator asked for a retry, if any. Such a request makes the entry
-    /// due early, so it is recognized by a due time before the `next_attempt` of every pending recipient.
+    /// due early. A retry therefore counts as requested if the entry's due time is earlier than the
+    /// `next_attempt` of every pending recipient.
     fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
         let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
         let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
@@ -151,7 +152,7 @@ impl Worker {
     }
 
     /// Reserves memory for a message that is read whole. The amount is capped at the largest possible
-    /// reservation, because a message that was accepted under other settings may be larger.
+    /// reservation, because a message that was accepted under other settings may be larger than that maximum.
     pub(super) async fn reserve_memory(&self, octets: u64) -> Result<Reservation> {
         let budget = &self.inner.parts.budget;
         let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
@@ -242,8 +243,8 @@ impl Worker {
         let due = bounce::due_reports(&envelope, &self.inner.schedule, age);
         let mut reported = envelope.clone();
         bounce::mark_reported(&mut reported, &due);
-        // Save the state first, because creating the report can be slow. If another node takes over in
-        // that time, it must not send the message again.
+        // Save the recipients' state first, because creating the DSN can be slow. If another node takes over
+        // the entry in that time, that node must not send the message again.
         let is_relayed = |one: &Recipient| matches!(one.state, RecipientState::Relayed { .. });
         if !due.is_empty()
             && envelope.recipients.iter().any(is_relayed)
@@ -266,8 +267,9 @@ impl Worker {
                     tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
                     self.commit_end(claim, &reported, next, None).await
                 }
-                // As long as the DSN cannot be created, save the state without setting `reported`. If another
-                // node takes over, it does not send the message again, but still sends the DSN.
+                // As long as the DSN cannot be created, save the state without marking the recipients as
+                // reported. A node that takes over the entry then sends the DSN, but does not send the
+                // message again.
                 Err(error) if self.save_progress(claim, &envelope).await => Err(error),
                 Err(_) => return,
             };
@@ -287,8 +289,8 @@ impl Worker {
         let pending = envelope.recipients.iter().filter(|one| !one.is_final());
         let next = pending.map(|one| {
             let expiry = self.schedule_for(&envelope.sender, one, servers).expiry(claim.entry.created);
-            // While the directory does not answer, the recipient's schedule is uncertain, so expiry is
-            // ignored.
+            // If a directory lookup has failed, it is unknown whether the longer schedule for mailbox servers
+            // applies to the recipient. The expiry time is then ignored.
             if servers.is_complete() { one.next_attempt.min(expiry) } else { one.next_attempt }
         });
         next.min()

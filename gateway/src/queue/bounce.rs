@@ -1,5 +1,5 @@
-//! Decides which recipients need a DSN (RFC 3461 §5.2), and queues it as a message with the null reverse-path
-//! (RFC 3464).
+//! Decides which recipients need a DSN (RFC 3461 §5.2), and queues the DSN as a message with the null
+//! reverse-path (RFC 3464).
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -73,12 +73,13 @@ pub(super) struct StagedReport {
 
 impl Worker {
     /// Creates the DSN for a queue entry. Returns `None` if no DSN is due, or if the DSN's recipient does not
-    /// exist. The caller passes no `body` if the stored body is unreadable; the DSN then contains only the
-    /// message's added header.
+    /// exist. The caller passes no `body` if the stored body is unreadable. The DSN then quotes only the
+    /// header fields that this server added to the message (`added_header`).
     ///
-    /// Reads at most `HEADER_OCTETS` of a message that is not returned in full. `dsn::compose` returns only
-    /// the header if its input is longer than `DSN_RETURN_OCTETS`. `HEADER_OCTETS` must be at least that
-    /// large, or a truncated message would be returned as if it were complete.
+    /// If the DSN will not contain the whole message, this function reads at most `HEADER_OCTETS` of the
+    /// message. `dsn::compose` includes only the header if its input is longer than `DSN_RETURN_OCTETS`.
+    /// `HEADER_OCTETS` must therefore be at least `DSN_RETURN_OCTETS`. Otherwise the DSN would include a
+    /// truncated message as if it were complete.
     pub(super) async fn stage_report(
         &self,
         id: QueueId,
@@ -134,10 +135,10 @@ impl Worker {
         Ok(Some(StagedReport { entry, staged }))
     }
 
-    /// Returns the DKIM-Signature fields of a report. The domain of the report's From address is this
-    /// server's host name, so that name is the signing domain. If this system cannot sign for it, the closest
-    /// parent domain that it can sign for is used; DMARC accepts that as aligned (RFC 7489 §3.1.1). The
-    /// result is empty if there is no such domain.
+    /// Returns the DKIM-Signature fields of a report. The signing domain is this server's host name, because
+    /// that is the domain of the report's From address. If this system cannot sign for the host name, it uses
+    /// the closest parent domain that it can sign for. DMARC accepts a parent domain as aligned (RFC 7489
+    /// §3.1.1). The result is empty if there is no such domain.
     async fn sign_report(&self, report: Bytes) -> String {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();
@@ -181,8 +182,8 @@ fn returns_all(envelope: &Envelope, due: &[(usize, Action)]) -> bool {
     has_failure && envelope.return_content == Some(DsnReturn::Full)
 }
 
-/// Composes the DSN; `None` for the null sender. `message` is the message with its added header, or a first
-/// part of it that contains the whole header.
+/// Composes the DSN; `None` for the null sender. `message` is the original message, preceded by the
+/// envelope's `added_header`. It may be truncated anywhere after the end of the header.
 fn compose(
     envelope: &Envelope,
     due: &[(usize, Action)],
@@ -196,8 +197,8 @@ fn compose(
         .iter()
         .filter_map(|(at, action)| {
             let recipient = envelope.recipients.get(*at)?;
-            // A DSN to another system names only the address that the sender wrote to, and names it only
-            // once.
+            // A DSN to another system hides forwarding targets. It names the address that the sender wrote
+            // to, and names that address only once even if it has several targets.
             let is_from_outside = envelope.origin.account.is_none();
             let hidden_by = envelope.forwarded_by(*at).filter(|_| is_from_outside);
             let address = hidden_by.unwrap_or(&recipient.address).to_string();

@@ -1,6 +1,7 @@
 //! Distributes messages to the members of groups. The members are split into batches, each with a queue entry
-//! of its own; the entries share the body. Each entry is committed together with the progress of the original
-//! entry, so that no member is left out or gets the message twice.
+//! of its own; the entries share the body. The message's original entry records how far the distribution has
+//! progressed. Each new entry is committed together with that progress, so that no member is left out or gets
+//! the message twice.
 
 use std::collections::HashSet;
 
@@ -44,7 +45,8 @@ struct Mailing<'a> {
 
 /// What a mailing list adds to its mail.
 struct ListSender {
-    /// Reverse-path of the reports that this server creates.
+    /// Address of the list's owners. It is the envelope sender of the members' queue entries, so the DSNs
+    /// that this server creates go to the owners.
     owners: Address,
     header: String,
     secret: Secret<Vec<u8>>,
@@ -122,7 +124,8 @@ impl Worker {
         // as the source of the junk.
         let is_for_owners = group.is_list && envelope.is_junk(group.domain);
         let mut count = 0;
-        // Not stored: an attempt that resumes does not know the recipients of earlier pages.
+        // Recipients from the pages of members that were processed so far. The set is not stored, so an
+        // attempt that resumes an interrupted distribution starts with an empty set.
         let mut seen = HashSet::new();
         while after.as_deref() != Some(ALL_MEMBERS) {
             let (members, next) = match is_for_owners {
@@ -193,9 +196,10 @@ impl Worker {
     }
 
     /// Resolves members to distinct recipients, and returns each recipient with the member that resolved to
-    /// it. For a plain group, leaves out recipients that the envelope already contains. For a mailing list
-    /// they are kept, because the list's copies have different header fields. `seen` holds the [`identity`]
-    /// of each recipient of earlier pages. These are left out too, and the new ones are added.
+    /// it. For a plain group, leaves out recipients that the envelope already contains. For a mailing list,
+    /// keeps such recipients, because the list's copy has different header fields than the original. `seen`
+    /// holds the [`identity`] of each recipient from earlier pages of members. The recipients in `seen` are
+    /// always left out, and the returned recipients are added to `seen`.
     async fn recipients(
         &self,
         envelope: &Envelope,
@@ -205,9 +209,9 @@ impl Worker {
     ) -> Result<(Vec<(Recipient, Address)>, RestrictedForwards)> {
         let parts = &self.inner.parts;
         if !group.is_list {
-            // The envelope may already contain a member as the target of another address, with that delivery
-            // on hold as junk. The member still gets the message through this group, unless the message is
-            // junk for the group too.
+            // The envelope may already contain a member because another address forwards to it. That delivery
+            // may be on hold because the message is junk. The member still gets the message through this
+            // group, unless the message is junk for the group too.
             let is_junk = envelope.is_junk(group.domain);
             let served = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
             seen.extend(served.map(identity));
@@ -271,8 +275,8 @@ impl Worker {
         Ok(Some(MemberEntry { entry, envelope: request.envelope, follow_ups }))
     }
 
-    /// Queues the member entries and saves the progress of the original entry, in one transaction. The
-    /// original entry holds a reference to the body.
+    /// Queues the member entries and saves the progress of the original entry, in one transaction. An
+    /// unchanged body need not be committed, because the original entry holds a reference to it.
     async fn commit_entries(
         &self,
         claim: &Claim,
@@ -316,7 +320,8 @@ impl Worker {
     }
 }
 
-/// Returns the restriction that the message's check results place on forwarding to members at other systems.
+/// Returns the restriction on forwarding to members at other systems. The restriction depends on the results
+/// of the message's junk and DMARC checks.
 fn restriction(envelope: &Envelope, group: &AddressGroup) -> Option<Restriction> {
     match envelope.is_junk(group.domain) {
         true => Some(Restriction::Junk),

@@ -37,7 +37,8 @@ impl Worker {
                     all_current &= is_current;
                     positions.push(index);
                 }
-                // The recipient's mailbox is on another server, so that server decides whether it exists.
+                // The recipient's domain has its mailboxes on another server. That server decides whether the
+                // recipient exists.
                 Ok(Resolution::Unknown) if servers.destination(recipient).is_some() => positions.push(index),
                 Ok(Resolution::Deliver { accounts, forwards, .. })
                     if accounts.is_empty() && forwards.iter().eq([&address]) =>
@@ -102,8 +103,8 @@ fn replace_recipient(
     positions
 }
 
-/// Turns a routing loop (the domain's only mail host is this server) into a temporary failure, because the
-/// domain may just have become local without this node knowing yet.
+/// Turns a routing loop (the domain's only mail host is this server) into a temporary failure. The domain may
+/// have become local a moment ago, and this node's replica of the directory may not show that yet.
 pub(super) fn loop_as_temporary(delivery: DeliveryResult) -> DeliveryResult {
     let doubt = |outcome: RecipientResult| match outcome {
         RecipientResult::Refused(refusal) if refusal.status == ROUTING_LOOP && refusal.host.is_none() => {

@@ -32,9 +32,9 @@ impl Default for RetrySchedule {
 }
 
 impl RetrySchedule {
-    /// Returns the schedule for mail to the mailbox server of a relay domain. This system has the only copy,
-    /// so the mail is retried for longer than other mail. The backoff is short, so that the mail arrives soon
-    /// after the mailbox server is back.
+    /// Returns the schedule for mail to the mailbox server of a relay domain. This system has the only copy
+    /// of such mail, so the mail is retried for longer than other mail. The backoff is short, so that the
+    /// mail arrives soon after the mailbox server is back.
     pub fn for_mailbox_servers(&self) -> Self {
         Self {
             first_backoff: self.first_backoff.min(limits::MAILBOX_SERVER_MAX_BACKOFF),
@@ -52,8 +52,8 @@ impl RetrySchedule {
 
     /// Returns the time of the next attempt after `attempts` failures, the last one at `now`. `jitter`, from
     /// 0 to 1, makes the backoff up to 20 % longer. This spreads out the retries of messages that failed
-    /// together. The backoff is never shorter than configured, because a server with greylisting would refuse
-    /// an earlier retry.
+    /// together. The jitter never makes the backoff shorter than configured, because a server with
+    /// greylisting would refuse an earlier retry.
     pub fn next_attempt(&self, now: Timestamp, attempts: u32, jitter: f64) -> Timestamp {
         let backoff = Backoff::new(self.first_backoff, self.max_backoff).after(attempts.saturating_sub(1));
         now.plus(backoff.longest_delay().mul_f64(1.0 + 0.2 * jitter.clamp(0.0, 1.0)))

@@ -158,8 +158,9 @@ impl MailFilter {
     }
 
     /// Refuses the message if all recipients reject it. If only some reject it, the sender gets a DSN,
-    /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender may be
-    /// forged, so the message goes to the Junk folder of each rejecting recipient instead.
+    /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender address
+    /// may be forged, so it gets no DSN. In that case the message goes to the Junk folder of each rejecting
+    /// recipient.
     async fn reject(
         &self,
         envelope: &mut Envelope,
@@ -233,8 +234,9 @@ fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
 }
 
 /// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from` is
-/// the position of the recipient that forwards the message to them. A listed recipient that is on hold
-/// because the message is junk (`forwarding::is_held`) is replaced by the new one.
+/// the position of the recipient that forwards the message to them. There is one exception to skipping: if
+/// the listed recipient is on hold because the message is junk (`forwarding::is_held`), the recipient from
+/// `new` replaces it.
 fn add_recipients(envelope: &mut Envelope, from: usize, new: Vec<Recipient>) {
     let mut recipients = Vec::new();
     for recipient in new {

@@ -1,6 +1,6 @@
 //! Writes the search index of mailboxes that have enough new messages. A lease lets only one node of a
-//! cluster index at a time. If two nodes did index at once, they would only duplicate the work. Deliveries
-//! never wait for the indexer. The indexer pauses after each batch for as long as the batch took.
+//! cluster index at a time. If two nodes did index at once, the only harm would be duplicated work.
+//! Deliveries never wait for the indexer. The indexer pauses after each batch for as long as the batch took.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -150,8 +150,8 @@ impl Indexer {
             let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
-            // Look for documents even if the reason is `ExpungedText`. Postponing a mailbox changes its
-            // reason to `ExpungedText`, so the original reason may have been `Documents`.
+            // Look for documents even if the reason is `ExpungedText`. The original reason may have been
+            // `Documents`, because postponing a mailbox changes its reason to `ExpungedText`.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
             if is_due {
@@ -203,8 +203,8 @@ impl Indexer {
         let mut readers = std::pin::pin!(self.store.read_many(&records, INDEXER_BATCH_OCTETS));
         for record in batch {
             let Some(reader) = readers.next().await else { break };
-            // A message that cannot be read now is left out of the index. Searches read such a message
-            // directly.
+            // A message that cannot be read now is left out of the index. A search then has to read the
+            // message itself.
             let text = match reader {
                 Ok(reader) => self.text(record, &reader).await,
                 Err(error) => Err(error),

@@ -179,8 +179,8 @@ impl State<'_> {
         self.open_scripts.push(key);
         let outer = std::mem::take(&mut self.frame);
         let flow = self.block(&script.commands).map_err(|stop| match stop {
-            // The error's line number refers to the included script, so move it into the error text. The
-            // caller then adds the line of the `include` command.
+            // The error's line number refers to the included script, so move that number into the error text.
+            // The caller then sets the error's line number to that of the `include` command.
             Stop::Located(error) => Stop::Failed(format!("script {:?}, {error}", include.name)),
             other => other,
         })?;
