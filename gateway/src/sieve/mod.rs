@@ -1,5 +1,5 @@
 //! Sieve (RFC 5228): users' rules for incoming mail. This module does no I/O. A [`Script`] gets [`Facts`] and
-//! returns an [`Outcome`]; the caller looks things up and carries the actions out.
+//! returns an [`Outcome`]; the caller does the lookups that the script needs, and carries out the actions.
 //!
 //! `lexer`, `syntax` and `compiler` turn text into a checked `program`; `interpreter` runs it.
 

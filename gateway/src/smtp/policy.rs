@@ -1,5 +1,5 @@
-//! Hooks with which the MX, submission and LMTP roles accept or reject logins, senders, recipients and
-//! messages.
+//! Hooks that accept or reject logins, senders, recipients and messages. The hooks make these decisions for
+//! the MX, submission and LMTP roles.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -56,7 +56,8 @@ pub trait Policy: Send {
     /// because an alias can expand to many recipients.
     fn recipient_octets(&self, data: &Self::RecipientData) -> usize;
 
-    /// Accepts or rejects a complete message. Returns one reply, or for LMTP one per recipient, in order.
+    /// Accepts or rejects a complete message. Returns one reply for SMTP. For LMTP, returns one reply per
+    /// recipient, in the order of the recipients.
     ///
     /// A positive reply transfers responsibility (RFC 5321 §6.1), so the message must be durable first
     /// (invariant I1, docs/architecture.md). `memory` is the reservation for the message and must live as

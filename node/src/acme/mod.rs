@@ -1,6 +1,7 @@
-//! Certificates from a certificate authority (ACME, RFC 8555). One node orders and renews them for all nodes,
-//! and keeps them in the shared store. Every node uses the certificates. Every node also answers the
-//! authority's challenges, because a load balancer may send the authority's requests to any node.
+//! Certificates from a certificate authority (ACME, RFC 8555). One node orders and renews the certificates
+//! for the whole cluster, and saves them in the shared store. Every node uses the certificates. Every node
+//! also answers the authority's challenges, because a load balancer may send the authority's requests to any
+//! node.
 //!
 //! Reading order: [`service`] (a node's tasks), `stored` (loads the certificates), `renewal` (orders them),
 //! `schedule` (renewal and retry times), `order` (gets one certificate), `http_client`, `challenges`

@@ -27,13 +27,14 @@ pub(super) struct Renewal {
     /// The host names of each configured certificate.
     pub(super) wanted: Arc<Vec<Vec<String>>>,
     pub(super) store: CertificateStore,
-    /// A notification cuts short the backoff that follows a failed order.
+    /// Notified when an operator asks for a retry. The notification cuts short the backoff that follows a
+    /// failed order.
     pub(super) retry: Arc<Notify>,
 }
 
 impl Renewal {
-    /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the node that
-    /// gets the lease next starts it again.
+    /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the next
+    /// leaseholder starts that order again.
     pub(super) async fn run(self, stop: CancellationToken) {
         let mut lease = self.store.lease();
         let work = async {
@@ -106,9 +107,9 @@ impl Renewal {
     async fn order(&self, names: &[String]) -> Result<()> {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
-        // Record the order as failed before placing it. If the store accepts no writes, this write fails and
-        // no order is placed. Without this early write, the node would keep ordering certificates that it
-        // cannot store.
+        // Record the order as failed before placing it. This early write also tests the store: if the store
+        // accepts no writes, no order is placed. Without this test, the node would keep ordering certificates
+        // that it cannot store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");

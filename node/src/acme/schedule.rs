@@ -22,7 +22,7 @@ pub(super) struct Validity {
 impl Validity {
     /// Returns when to renew the certificate: after two thirds of its lifetime, plus a jitter. The jitter is
     /// at most a twentieth of the lifetime, and keeps installations from all renewing at the same time.
-    /// `seed` determines the jitter, and is the same on all nodes.
+    /// `seed` determines the jitter. All nodes use the same seed for a given certificate.
     pub(super) fn renewal(self, seed: u8) -> Timestamp {
         let life = self.until.since(self.from);
         self.from.plus(life * 2 / 3 + life / 20 * u32::from(seed) / 256)
@@ -55,8 +55,9 @@ pub(super) fn after_failure(
 ) -> FailedOrder {
     let failures = before.map_or(0, |failed| failed.failures);
     let delay = Backoff::new(ACME_RETRY_MIN, ACME_RETRY_MAX).after(failures).next_delay();
-    // If the authority has requested no pause, `limited_until` is 0 rather than `now`. The store clock can be
-    // a little behind after a restart. A stored `now` would then be in the future, and would delay the retry.
+    // If the authority has requested no pause, `limited_until` is 0 rather than `now`. The reason is that the
+    // store's clock can go back a little after a restart. A stored `now` would then be in the future, and
+    // would delay the immediate retry at startup.
     let limited_until = pause.map_or(Timestamp::from_secs(0), |pause| now.plus(pause.min(ACME_PAUSE_MAX)));
     let retry_at = now.plus(delay).max(limited_until);
     FailedOrder { failures: failures.saturating_add(1), retry_at, limited_until }

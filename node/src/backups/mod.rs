@@ -1,8 +1,8 @@
 //! Backups of the installation, made on a schedule or by command. The module `migrate` restores a whole
 //! installation from a backup.
 //!
-//! Reading order: `target` (where backups are), `service` (makes, lists and verifies them, and restores accounts),
-//! `schedule` (automatic backups, and their metrics).
+//! Reading order: `target` (where backups are stored), `service` (makes, lists and verifies backups, and
+//! restores accounts), `schedule` (automatic backups, and their metrics).
 
 mod schedule;
 mod service;

@@ -80,12 +80,12 @@ impl BackupService {
         BackupState::load(&self.0.stores.mail_db).await
     }
 
-    /// Makes a backup. Fails with `Overloaded` if another backup is running. A target that held backups
-    /// before but is empty now is refused, unless `is_new_target` is set.
+    /// Makes a backup. Fails with `Overloaded` if another backup is running. Also fails if the target is
+    /// empty although it held backups before, unless `is_new_target` is set.
     ///
-    /// `is_due` is the minimum time between two backups, if there is one. If less time has passed since the
-    /// last successful backup, returns `None` without making a backup. This happens, for example, when
-    /// another node has just made a backup.
+    /// If `is_due` is set, it is the minimum time between two backups. If less than that time has passed
+    /// since the last successful backup, this function returns `None` without making a backup. This happens,
+    /// for example, when another node has just made a backup.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,

@@ -41,8 +41,8 @@ impl<A> Session<A> {
     }
 
     /// Ends [`Step::CheckRecipient`]: adds the recipient, or sends the policy's rejection. For an accepted
-    /// recipient, `verdict` contains the number of octets that the recipient adds to a queue entry, and the
-    /// policy's data for the recipient.
+    /// recipient, `verdict` contains two values: the number of octets that the recipient adds to a queue
+    /// entry, and the policy's data for the recipient.
     pub fn recipient_checked(&mut self, candidate: RcptCommand, verdict: Result<(usize, A), Reply>) {
         self.state = State::Commands;
         let RcptCommand { path, parameters } = candidate;

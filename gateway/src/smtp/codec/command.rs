@@ -94,8 +94,8 @@ fn without_arguments(arguments: &str, command: Command) -> Result<Command, Synta
 
 /// Parses HELO, EHLO and LHLO; `None` for other commands. Accepts any name without control characters. The
 /// name need not be a domain or address literal, because Windows sends the computer's name, such as
-/// `MÜLLER-PC`, in the computer's charset. The session bases no decision on the name, although later checks
-/// such as SPF use it. Characters that are not allowed in a Received field become `?`.
+/// `MÜLLER-PC`, in the computer's charset. The session itself makes no decision based on the name; only later
+/// checks such as SPF use it. Characters that are not allowed in a Received field become `?`.
 fn greeting(line: &[u8]) -> Option<Result<Command, SyntaxError>> {
     let (verb, name) = line.split_at_checked(4)?;
     let command = match verb.to_ascii_uppercase().as_slice() {

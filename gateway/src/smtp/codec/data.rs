@@ -1,11 +1,12 @@
 //! Dot stuffing and line endings of message data (RFC 5321 §2.3.8, §4.1.1.4, §4.5.2).
 //!
 //! Only `CRLF . CRLF` ends a message, and a leading dot is removed only after CRLF. A bare CR or LF never
-//! counts as a line ending for these rules, even when it is repaired. This prevents SMTP smuggling, where
-//! another server finds a second message in the same octets.
+//! counts as a line ending for these rules, even when the decoder converts it to CRLF. This prevents SMTP
+//! smuggling, in which two servers disagree on where a message ends, and one of them reads the rest as a
+//! second message.
 //!
 //! Octets that are not allowed in a message are repaired or removed (RFC 7103 §6 and §7.6). Rejecting the
-//! message would not help, because its recipients cannot fix the program that wrote it.
+//! message would not help, because the recipients cannot fix the sender's mail program.
 
 /// How to treat line endings other than CRLF.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +74,8 @@ impl DataDecoder {
                     index += 1;
                 }
                 (State::DotCr, b'\n') => return Decoded { consumed: index + 1, ended: true },
-                // The line continues, so the dot was added by dot stuffing and is dropped.
+                // No LF follows the dot and CR, so this is not the final dot. It is treated as a stuffed dot
+                // and dropped.
                 (State::DotCr, _) => self.state = State::Cr,
                 (State::Cr, b'\n') => {
                     message.extend_from_slice(b"\r\n");
@@ -102,8 +104,9 @@ impl DataDecoder {
         self.state = State::LineStart;
     }
 
-    /// Copies text to `message`, and stops after a NUL, a bare LF, or any CR that `decode` must examine. A
-    /// bare LF becomes CRLF, and a NUL is removed. Returns the number of octets consumed.
+    /// Copies text to `message`. Stops after a NUL, after a bare LF, or after a CR that `decode` must examine
+    /// because it may be bare or may end the line before a leading dot. A bare LF becomes CRLF, and a NUL is
+    /// removed. Returns the number of octets consumed.
     fn text(&mut self, input: &[u8], message: &mut Vec<u8>) -> usize {
         let mut end = 0;
         while let Some(found) = memchr::memchr3(b'\r', b'\n', 0, &input[end..]) {

@@ -14,8 +14,9 @@ use sterna_storage::types::{Address, DomainName};
 
 use super::syntax_error::SyntaxError;
 
-/// Maximum length of a local part, in octets. RFC 5321 §4.5.3.1.1 says 64, but asks implementations to avoid
-/// limits. Rewritten sender addresses (SRS, VERP) contain another address, and so need more than 64.
+/// Maximum length of a local part, in octets. RFC 5321 §4.5.3.1.1 sets the maximum at 64, but asks
+/// implementations to avoid length limits where possible. Rewritten sender addresses (SRS, VERP) contain
+/// another address, and so need more than 64.
 const LOCAL_PART_OCTETS: usize = 320;
 /// Maximum length of a path with its angle brackets, in octets, without the source route.
 const PATH_OCTETS: usize = LOCAL_PART_OCTETS + 1 + 255 + 2;

@@ -29,7 +29,7 @@ pub enum Step<A> {
     Authenticate(Credentials),
     /// Ask the policy about the sender, then call [`Session::sender_checked`] with the transaction.
     CheckSender(Box<Transaction<A>>),
-    /// Ask the policy about the recipient, with [`Session::transaction`], then call
+    /// Ask the policy about the recipient, passing it the result of [`Session::transaction`]. Then call
     /// [`Session::recipient_checked`].
     CheckRecipient(RcptCommand),
     /// Reserve this many octets in total for the message, then call [`Session::memory_granted`].
@@ -49,8 +49,9 @@ pub(in crate::smtp) enum State {
     /// Waits for the driver to complete a step.
     AwaitingDriver,
     /// Waits for memory, then resumes the state `then`. `first` is true if no message data has arrived yet.
-    /// If the memory is refused in that case, DATA gets 452 and the transaction stays open. If it is refused
-    /// later, the rest of the message is read and dropped before the 452.
+    /// If the memory is refused at the DATA command, before any message data, the reply is 452 and the
+    /// transaction stays open. If the memory is refused for BDAT or in the middle of a message, the rest of
+    /// the message is read and dropped before the 452.
     AwaitingMemory { then: Box<State>, first: bool },
     /// Receiving message data after DATA.
     Data,
@@ -69,8 +70,8 @@ pub(in crate::smtp) struct Counts {
     pub(in crate::smtp) refused_recipients: u32,
     /// Number of recipients that were rejected with 4xx since the last message.
     pub(in crate::smtp) surplus_recipients: u32,
-    /// Counts the commands that did not contribute to sending mail or that came out of sequence. The count
-    /// starts again after each message.
+    /// Number of junk commands: commands that did not contribute to sending mail, or that came out of
+    /// sequence. The count starts again after each message.
     pub(in crate::smtp) idle_commands: u32,
 }
 
@@ -296,8 +297,8 @@ impl<A> Session<A> {
     }
 
     /// Rejects a command and counts it as a junk command, not as a client error. This is for rejections that
-    /// a correct client can also get: a rejected MAIL, or a command that is out of sequence because it was
-    /// pipelined after a rejected MAIL or RCPT.
+    /// even a well-behaved client can get. One case is a rejected MAIL. The other is a command that is out of
+    /// sequence because it was pipelined after a rejected MAIL or RCPT.
     pub(in crate::smtp) fn reject_uncounted(&mut self, reply: &Reply) -> Option<Step<A>> {
         self.reply(reply);
         self.count_junk_command();

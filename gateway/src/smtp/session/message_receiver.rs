@@ -22,9 +22,9 @@ pub(crate) struct MessageReceiver {
     pub(crate) refusal: Option<Reply>,
     received_octets: u64,
     last_block: Instant,
-    /// Deadline that enforces the minimum transfer rate. Each received octet extends the deadline, but never
-    /// beyond [`MESSAGE_TIMEOUT`] from now. This cap keeps a client from saving up time with a fast start and
-    /// then sending slowly.
+    /// Deadline that enforces the minimum transfer rate. Each received octet extends the deadline, but the
+    /// deadline is never more than [`MESSAGE_TIMEOUT`] in the future. This cap keeps a client from saving up
+    /// time with a fast start and then sending slowly.
     rate_deadline: Instant,
     limit_octets: usize,
 }
@@ -54,8 +54,9 @@ impl MessageReceiver {
         }
     }
 
-    /// Returns how much memory to reserve before any data arrives. This is the declared size, up to a limit.
-    /// Without a declared size, it is the size of a small message. More is reserved as data arrives.
+    /// Returns how much memory to reserve before any data arrives. This is the size that the client has
+    /// declared, up to [`MESSAGE_MEMORY_DECLARED_OCTETS`]. If the client has declared no size, enough for a
+    /// small message is reserved. More is reserved as data arrives.
     pub(crate) fn initial_memory(&self, declared_octets: Option<u64>) -> usize {
         let declared = declared_octets.and_then(|octets| usize::try_from(octets).ok());
         let first =
@@ -88,7 +89,8 @@ impl MessageReceiver {
 
     /// Decodes as much of `input` as the reserved memory allows.
     pub(crate) fn receive(&mut self, input: &[u8], now: Instant) -> Consumed {
-        // The decoder writes at most two octets per input octet, plus one that it held back.
+        // The decoder writes at most two octets per input octet, plus one octet that it held back from the
+        // previous input.
         let room = self.granted_octets.saturating_sub(self.message.len() + 1) / 2;
         if self.refusal.is_none() && room < input.len().min(MESSAGE_MEMORY_SLACK_OCTETS / 4) {
             let max = self.limit_octets + MESSAGE_MEMORY_SLACK_OCTETS;

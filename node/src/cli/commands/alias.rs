@@ -73,9 +73,9 @@ impl ApiCommands {
 
     /// Imports an alias, and returns whether anything has changed.
     ///
-    /// If the alias has the address of an account, its targets become the account's forwarding addresses,
-    /// because Postfix expresses forwarding as an alias. If the alias also lists its own address as a target,
-    /// the account keeps a copy of forwarded mail.
+    /// If an account already has the alias's address, the alias's targets become the account's forwarding
+    /// addresses, because Postfix expresses forwarding as an alias. If the alias also lists its own address
+    /// as a target, the account keeps a copy of forwarded mail.
     async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<bool> {
         let count = alias.targets.len();
         let own = alias.address.lookup_key();
@@ -100,8 +100,8 @@ impl ApiCommands {
         if targets.is_empty() || is_same {
             return Ok(false);
         }
-        // An earlier import may have created this alias, and an account may have replaced it later. That
-        // account must not stop receiving its mail.
+        // An earlier import may have created this alias, and the alias may later have been replaced by an
+        // account. Repeating the import must not make that account forward its mail without keeping a copy.
         if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
             bail!(
                 "{address} is an account in use. To forward its mail without a copy, use `sterna account set`"
