@@ -25,8 +25,8 @@ impl SharedCounters {
     }
 
     /// Adds to counters, and returns their totals over the last one to two hours, in the order of `changes`.
-    /// If the result of the commit is unknown, the additions may have been applied, so the caller should not
-    /// repeat them.
+    /// If the call fails because the outcome of the commit is unknown, the additions may have been applied,
+    /// so the caller should not repeat them.
     pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
         let add = async |tx: &mut Transaction| {
             let (now, mut totals) = (window(tx.now().await?), Vec::with_capacity(changes.len()));

@@ -13,9 +13,10 @@ use crate::limits::{BACKUP_CONCURRENCY, MIGRATION_TIMEOUT};
 use crate::{Error, Result};
 
 impl BackupContents {
-    /// Copies the objects with message bodies that `to` lacks, and writes the installation's ownership marker
-    /// to `to`. Returns the number of objects in the backup. Fails with `Invalid` if another installation
-    /// uses `to`, and with `Corrupt` if an object is damaged in the backup.
+    /// Copies the backup's body objects to the bucket `to`, skipping those that the bucket already has. Also
+    /// writes the installation's ownership marker to that bucket. Returns the number of objects in the
+    /// backup. Fails with `Invalid` if another installation uses `to`, and with `Corrupt` if an object is
+    /// damaged in the backup.
     pub async fn copy_objects(&self, to: Bucket, progress: &(dyn Fn(u64) + Send + Sync)) -> Result<u64> {
         let owner = self.databases.mail.run(async |tx| ExpectedOwner::known(tx).await).await?;
         let owner = owner.map(|owner| ExpectedOwner { is_placed: false, is_used: false, ..owner });

@@ -1,6 +1,6 @@
-//! Makes one backup: copies a snapshot of the metadata, then copies the objects that the snapshot names, and
-//! finally writes the manifest, which completes the backup. If a run is interrupted, the next run reuses what
-//! was copied.
+//! Makes one backup: copies a snapshot of the metadata, then copies the body objects that the snapshot refers
+//! to, and finally writes the manifest, which completes the backup. If a run is interrupted, the next run
+//! reuses what was copied.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ pub struct BackupRun<'a> {
     pub octets_per_second: Option<u64>,
     /// Which old backups are kept.
     pub keep: KeepRule,
-    /// Whether an empty target is accepted even though it should contain earlier backups.
+    /// Whether to accept an empty target even though earlier backups were written to it.
     pub is_new_target: bool,
     /// Callback that receives progress reports.
     pub progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
@@ -66,7 +66,7 @@ struct CopiedMetadata {
     is_exact: bool,
 }
 
-/// Selects which pairs of a database go into a backup.
+/// Selects which key-value pairs of a database go into a backup.
 struct Selection(Vec<KeyRange>);
 
 impl Selection {
@@ -117,8 +117,9 @@ impl BackupRun<'_> {
         Ok(summary)
     }
 
-    /// Copies metadata and objects. If objects have been deleted since the snapshot was taken, starts again
-    /// with a new snapshot. Returns the copied snapshot and the objects that are permanently lost.
+    /// Copies metadata and objects. If an object that the metadata snapshot refers to has been deleted
+    /// meanwhile, starts again with a new snapshot. Takes at most [`BACKUP_SNAPSHOTS`] snapshots. Returns the
+    /// last snapshot and the objects that are missing for it, which count as permanently lost.
     async fn copy(
         &self,
         copied: &mut CopiedObjects,

@@ -44,14 +44,14 @@ pub struct BackupTarget {
     key: BackupKey,
 }
 
-/// A table that is being written.
+/// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
 #[derive(Default)]
 pub(super) struct TableWriter {
     chunker: Chunker,
     index: TableIndex,
 }
 
-/// The pieces that already exist in the target, and the number of octets that this run has written.
+/// The metadata pieces that already exist in the target, and the number of octets that this run has written.
 #[derive(Default)]
 pub(super) struct WrittenBlobs {
     pub(super) known: Mutex<HashSet<BlobId>>,
@@ -160,8 +160,8 @@ impl BackupTarget {
         self.write(&Path::from_iter([UNFINISHED, &name]), content).await.map(drop)
     }
 
-    /// Reads and decrypts one of the backup's own objects, as opposed to a body object. Errors include the
-    /// object's name.
+    /// Reads and decrypts a manifest, a metadata piece or a list of copied objects. Body objects are not read
+    /// this way. Errors include the object's name.
     pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
         let octets = self.objects.get_named(path).await?;
         self.key.open(path.as_ref().as_bytes(), &octets).map_err(|error| match error {

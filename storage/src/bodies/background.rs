@@ -1,5 +1,5 @@
 //! Background tasks of the body store. The node that holds the lease packs staged bodies and collects
-//! garbage. Every node repeats the check of the bucket until it succeeds.
+//! garbage. Every node retries the startup check of the bucket until the check succeeds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use crate::types::Backoff;
 
 /// Interval between checks of a bucket that could not be checked at startup.
 const CHECKED_EVERY: Duration = Duration::from_secs(10);
-/// How often the packing node looks for bodies that other nodes have staged, since it gets no notification
-/// about those bodies.
+/// How often the packing node polls for bodies that other nodes have staged. It is not notified of those
+/// bodies.
 const LOOKED_EVERY: Duration = Duration::from_secs(5);
 /// First delay after a failed packing run. The delay doubles with each failure, and has jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -35,14 +35,15 @@ pub(super) struct PackFailure {
     /// Delay before the next run, including jitter. The wait ends early if the object store recovers.
     pub(super) pause: Duration,
     /// The counters of failed object store requests, as they were when the run started. Any request that
-    /// failed after that point may have caused the run to fail.
+    /// failed after the start may have caused the run to fail, so a recovery from such a failure ends the
+    /// wait.
     pub(super) known_failures: Failures,
 }
 
 impl BodyStore {
-    /// Starts the background tasks. Staged bodies are packed as soon as they fill a segment, or reach the
-    /// configured age. Garbage is collected at the configured interval. On shutdown, running work is finished
-    /// first.
+    /// Starts the background tasks. Staged bodies are packed as soon as they fill a segment or reach
+    /// `max_staged_age`. Garbage is collected at the configured interval. On shutdown, running work is
+    /// finished first.
     pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
         let (leads, follows) = tokio::sync::watch::channel(false);
         tasks.spawn(self.clone().check_until(stop.clone()));
@@ -126,9 +127,10 @@ impl BodyStore {
         }
     }
 
-    /// Waits until enough bodies for a segment are staged or `max_staged_age` has passed. After a failure,
-    /// waits instead until the backoff ends or the object store recovers. If reads had failed, any answer
-    /// from the object store counts as recovery. If only writes had failed, a write must succeed.
+    /// Waits until enough bodies for a segment are staged or `max_staged_age` has passed. After a failed
+    /// packing run, ignores both conditions and waits until the backoff ends or the object store recovers. If
+    /// reads had failed, any answer from the object store counts as recovery. If only writes had failed, a
+    /// write must succeed.
     pub(super) async fn wait_for_next_pack(
         &self,
         failed: Option<PackFailure>,

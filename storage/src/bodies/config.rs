@@ -10,8 +10,8 @@ use crate::{Error, Result};
 /// machine with a local folder as well as a cluster with a bucket.
 #[derive(Debug, Clone)]
 pub struct BodyStoreConfig {
-    /// Longest body, in octets, that is committed with the metadata and packed later. A longer one is
-    /// streamed to an object of its own.
+    /// Longest body, in octets, that is staged: committed with the metadata, and packed into a segment later.
+    /// A longer one is streamed to an object of its own.
     pub staging_octets: usize,
     /// Limit on the total size, in octets, of the long bodies (above `staging_octets`) that are stored in
     /// the metadata while the object store is unavailable. Beyond this limit, writing a long body fails with
@@ -32,7 +32,7 @@ pub struct BodyStoreConfig {
     /// How long requests to the object store are retried before they fail with `Unavailable`.
     pub retry_timeout: Duration,
     /// How long an unreferenced object is kept before it is deleted. Must exceed the time that the slowest
-    /// reader, backup or standby needs.
+    /// reader, backup or standby needs to fetch an object after reading the metadata that refers to it.
     pub deletion_delay: Duration,
     /// Longest time from an upload's first octet to the commit of its record. An upload that takes longer is
     /// abandoned, and its commit fails.
@@ -40,8 +40,8 @@ pub struct BodyStoreConfig {
     /// Whether this node is the store's only user, as with the `local` engine. Packing and garbage collection
     /// then start at once, without waiting for the lease of an earlier process to expire.
     pub single_node: bool,
-    /// Id of this node. It stays the same across restarts, so that the node still owns the worker lease that
-    /// it held before a crash. Without an id, that lease must expire first.
+    /// Id of this node. It stays the same across restarts, so that after a crash the node still owns its
+    /// lease for packing and garbage collection. Without an id, the node must wait for that lease to expire.
     pub node_id: Option<u64>,
     /// Id to write to the bucket's ownership marker if the store is new. `None` generates a random id. All
     /// nodes of a cluster must pass the same id.

@@ -4,7 +4,7 @@
 //! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
 //! `ObjectUpload`); reading (`BodyReader`, `FrameCache`); packing staged bodies (`PackBacklog`,
 //! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
-//! without metadata; the objects that the metadata names (`named_objects`). All of these build on
+//! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
 //! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
 //! (the client of the object store). `crate::migrate` copies bodies to another bucket.
 

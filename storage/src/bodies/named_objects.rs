@@ -10,9 +10,9 @@ use crate::kv::key::subspace;
 use crate::kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use crate::types::BodyId;
 
-/// Returns the object that a stored pair refers to, with the object's length if the pair records it. Returns
-/// `None` if the pair refers to no object. Copies of domain keys are left out, because the metadata contains
-/// those keys too.
+/// Returns the object that a key-value pair of the metadata refers to, with the object's length if the pair
+/// records it. Returns `None` if the pair refers to no object. Objects that hold a copy of a domain key are
+/// never returned, because the metadata contains those keys too.
 pub(crate) fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
     match key.first() {
         Some(&subspace::SEGMENT) => {
@@ -38,7 +38,8 @@ pub(crate) fn naming_ranges() -> [KeyRange; 2] {
     [keys::segments(), keys::bodies()]
 }
 
-/// Given a key that was cleared, returns the object that may have been deleted along with it.
+/// Given a metadata key that was cleared, returns the object that may have been deleted from the bucket along
+/// with the key.
 pub(crate) fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     match key.first() {
         Some(&subspace::UPLOAD) => ObjectName::of_key(key).ok(),

@@ -95,10 +95,11 @@ impl BodyStore {
         objects::local_folder(path.as_ref()).await
     }
 
-    /// Checks that the bucket belongs to this cluster and has all features that the body store needs.
-    /// `Invalid` reports a problem that only an operator can fix (wrong credentials, missing bucket, another
-    /// cluster's bucket, missing feature). After `Unavailable` the background tasks repeat the check, and new
-    /// bodies stay staged. Returns `None` for a folder; for a shared folder, only the owner is checked.
+    /// Checks that the bucket belongs to this cluster and has all features that the body store needs. Fails
+    /// with `Invalid` for a problem that only an operator can fix (wrong credentials, missing bucket, another
+    /// cluster's bucket, missing feature). If the check fails with `Unavailable`, the background tasks repeat
+    /// it, and new bodies stay staged meanwhile. Returns `None` for a folder; for a shared folder, only the
+    /// owner is checked.
     pub async fn check_bucket(&self) -> Result<Option<BucketReport>> {
         let report = self.inner.objects.check().await?;
         if self.bucket().is_shared() {
@@ -118,8 +119,8 @@ impl BodyStore {
         self.inner.objects.is_away()
     }
 
-    /// Erases the domain's key, which makes its bodies unreadable for good. Other nodes may have the key
-    /// cached for up to another minute.
+    /// Erases the domain's key, which makes the domain's bodies permanently unreadable. Other nodes may have
+    /// the key cached for up to another minute.
     pub async fn erase_domain_key(&self, domain: DomainId) -> Result<()> {
         let until = self.inner.db.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
         let erased = self.inner.domains.erase(&self.inner.objects, domain, until).await;

@@ -1,7 +1,7 @@
 //! Shared state for ordering certificates from a certificate authority (ACME). All nodes use this state. It
-//! consists of the certificates with their keys, the account at the authority, the answers to challenges,
-//! failed orders, and the lease of the node that places orders. Secrets are encrypted with the cluster key.
-//! The ACME protocol itself is in a higher layer.
+//! consists of the certificates with their keys, the account at the authority, the answers to challenges, the
+//! records of failed orders, and the lease that selects which node places orders. Secrets are encrypted with
+//! the cluster key. The ACME protocol itself is in a higher layer.
 //!
 //! Reading order: [`model`], `records` (keys and stored forms), [`store`].
 

@@ -39,7 +39,8 @@ pub struct NewNode {
     pub certified_until: Timestamp,
 }
 
-/// A node that joins without a token, because it has proven that it knows the cluster's secret.
+/// A node that joins without a token, because it has proven that it knows the cluster's shared secret
+/// (`cluster.secret_file`).
 #[derive(Debug, Clone)]
 pub struct TrustedNode {
     /// Address at which it will be reachable.
@@ -261,10 +262,10 @@ impl Roster {
         self.database.run_once(OperationId::random(), forget).await
     }
 
-    /// After a data loss, removes all nodes except those in `kept`; does nothing if there was no loss. `kept`
-    /// lists the nodes that store this database. Call this before serving any node. A node outside `kept`
-    /// must be removed because it may still hold state from lost commits, and its id may no longer be in the
-    /// store.
+    /// After this database has lost commits, removes all nodes except those in `kept`. Does nothing if there
+    /// was no loss. `kept` lists the nodes that store this database. Call this before answering requests from
+    /// other nodes. A node outside `kept` must be removed because it may still hold state from the lost
+    /// commits. The store may also have lost the record of such a node's id, so the id counter skips ahead.
     pub async fn remove_lost_nodes(&self, kept: &[NodeId], now: Timestamp) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Cluster).await? else { return Ok(()) };

@@ -67,11 +67,11 @@ impl NewAccount {
 impl Directory {
     /// Creates an account. Fails with `Exists` if the address is already an account, alias or group.
     ///
-    /// Before the account is written, `init_mailboxes` creates its data in other stores, so that no account
-    /// is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the id was used before
-    /// (the stores were restored to different points in time), and another id is tried. If the node crashes
-    /// between `init_mailboxes` and writing the account, unreachable mailboxes remain. Their account id is
-    /// not reused.
+    /// Before the account is written, `init_mailboxes` creates the account's data in the other stores, so
+    /// that no account is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the
+    /// account id was used before, and another id is tried. That can happen after the stores were restored to
+    /// different points in time. If the node crashes after `init_mailboxes` but before the account is
+    /// written, the mailboxes remain, and no account refers to them. Their account id is not reused.
     pub async fn create_account<F>(
         &self,
         new: NewAccount,
@@ -85,7 +85,8 @@ impl Directory {
     }
 
     /// Like [`Directory::create_account`], with the password, settings and second factor of the deleted
-    /// account `old`. One transaction writes them all, so an interruption cannot lift a restriction.
+    /// account `old`. One transaction writes them all, so an interruption cannot leave the new account
+    /// without a restriction that `old` had.
     pub(crate) async fn recreate_account<F>(
         &self,
         old: &Account,
@@ -195,8 +196,8 @@ impl Directory {
     }
 
     /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until then, [`Directory::deleted_accounts`] returns the account. Fails with `Invalid` if the
-    /// account is under a legal hold (see [`Directory::mark_held`]).
+    /// later. Until the mail is removed, [`Directory::deleted_accounts`] lists the account. Fails with
+    /// `Invalid` if the account is under a legal hold (see [`Directory::mark_held`]).
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let missing = || Error::NotFound(format!("account {id}").into());
@@ -285,9 +286,9 @@ impl Directory {
     }
 }
 
-/// Writes a new account; on an error, writes nothing. Returns the affected cache keys, except the key for the
-/// domain's list of accounts (`CacheKey::Members`). Fails with `NotFound` if the domain was deleted or
-/// replaced.
+/// Writes a new account; on an error, writes nothing. Returns the affected cache keys. The caller must add
+/// the key for the domain's list of accounts (`CacheKey::Members`). Fails with `NotFound` if the domain was
+/// deleted, or replaced by a new domain with the same name.
 pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> Result<[CacheKey; 2]> {
     let (id, domain) = (account.id, account.domain);
     if domain_in(tx, account.address.domain()).await? != domain {
@@ -303,7 +304,7 @@ pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
 
 /// Assigns an address of the domain to an account, alias or group, and returns the affected cache key. Fails
 /// with `Exists` if an account, alias or group already has the address. If the address is a relay recipient
-/// (its mailbox is on another server), that record is replaced.
+/// (its mailbox is on another server), `record` replaces the relay recipient's record.
 pub(super) async fn claim_address(
     tx: &mut Transaction,
     domain: DomainId,

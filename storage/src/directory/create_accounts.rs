@@ -122,8 +122,9 @@ impl Directory {
     }
 }
 
-/// Returns, for each address, its domain if the address is free, or `None` if an account already has it. If
-/// an address is listed more than once, only its first occurrence counts as free.
+/// Returns one result for each address: its domain if the address is free, `None` if an account already has
+/// the address, or an error that concerns only this address. If an address is listed more than once, only its
+/// first occurrence counts as free.
 async fn find_free_addresses(
     tx: &mut Transaction,
     addresses: &[Address],

@@ -1,6 +1,6 @@
-//! Uses the cluster key to encrypt the private DKIM keys in domain records, so that a stolen copy of the
-//! store cannot sign mail. Earlier releases stored the keys in plaintext; [`Directory::encrypt_dkim_keys`]
-//! encrypts such keys.
+//! Encrypts the private DKIM keys in domain records with the cluster key, so that a stolen copy of the store
+//! cannot be used to sign mail. Earlier releases stored the DKIM keys in plaintext;
+//! [`Directory::encrypt_dkim_keys`] encrypts such keys.
 
 use bytes::Bytes;
 use zeroize::Zeroizing;
@@ -15,9 +15,9 @@ use crate::kv::{DataFormat, Transaction};
 use crate::types::{DomainId, Secret, sealed};
 use crate::{Error, Result, limits};
 
-/// Prefix of an encrypted key. A plaintext key is either DER or random octets, so it cannot be mistaken for
-/// an encrypted key: DER starts with a different octet, and random octets are very unlikely to match all
-/// eight octets of the prefix.
+/// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
+/// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
+/// very unlikely to match all eight octets of the prefix.
 const MARK: &[u8; 8] = b"sternaD1";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
@@ -61,7 +61,7 @@ impl Shared {
         self.open_domain(DomainRecord::decode(value)?)
     }
 
-    /// Decrypts the keys of a decoded record, like [`Self::decode_domain`].
+    /// Like [`Self::decode_domain`], for a record that is already decoded: only decrypts its DKIM keys.
     pub(super) fn open_domain(&self, record: DomainRecord) -> Result<Domain> {
         let mut domain = Domain::from(record);
         for key in &mut domain.dkim {

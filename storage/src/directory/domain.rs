@@ -79,7 +79,7 @@ impl Directory {
         Ok(Arc::new(domain))
     }
 
-    /// Changes a domain. Id, name and creation time keep their values, even if `update` changes them.
+    /// Changes a domain by calling `update` on it. Changes to the id, name and creation time are ignored.
     pub async fn update_domain(
         &self,
         name: &DomainName,
@@ -148,8 +148,8 @@ impl Directory {
         Ok(())
     }
 
-    /// Checks this handle's precondition against the domain. Call this before a change that takes several
-    /// transactions.
+    /// Checks that the domain meets the precondition that was set with [`Directory::only_if`]. Call this
+    /// before a change that takes several transactions.
     pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
         self.check_precondition_in(&mut self.shared.database.begin(), name).await
     }
@@ -251,7 +251,8 @@ impl Directory {
     }
 }
 
-/// Returns the id of the domain with exactly that name. The commit fails if the domain is deleted meanwhile.
+/// Returns the id of the domain with this name. Fails with `Invalid` if the name is an alias domain. The
+/// commit of `tx` fails if the domain is deleted meanwhile.
 pub(super) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result<DomainId> {
     let value = tx.get(&keys::name(name)).await?.ok_or_else(|| missing(name))?;
     match NameRecord::decode(&value)? {
@@ -318,8 +319,8 @@ fn check(domain: &Domain) -> Result<()> {
     if selectors.windows(2).any(|pair| pair[0] == pair[1]) {
         return Err(Error::Exists("DKIM key with that selector".into()));
     }
-    // A selector consists of sub-domain labels (RFC 6376 §3.1). Any other selector could not be published in
-    // DNS.
+    // A selector consists of sub-domain labels (RFC 6376 §3.1). A key with any other selector could not be
+    // published in DNS.
     match selectors.iter().find(|selector| selector.parse::<DomainName>().is_err()) {
         Some(selector) => Err(Error::Invalid(
             format!("DKIM selector {selector:?}: must consist of valid DNS labels").into(),

@@ -1,5 +1,5 @@
-//! A group is an address with members. Its rules define which senders may write to the group, and which
-//! accounts may send from its address. A mailing list is a group with its own envelope sender.
+//! A group is an address with members. Its rules define which senders may send mail to the group, and which
+//! accounts may send from the group's address. A mailing list is a group with its own envelope sender.
 
 use serde::{Deserialize, Serialize};
 
@@ -180,9 +180,9 @@ pub(super) fn contains(list: &[Address], address: &Address) -> bool {
 }
 
 impl Directory {
-    /// Creates a group without members. Initially anyone may write to a plain group, and only members may
-    /// write to a mailing list. Fails with `Exists` if the address is in use, and with `Invalid` while a node
-    /// runs a release that does not support groups.
+    /// Creates a group without members. Initially a mailing list accepts mail only from its members and
+    /// owners, and any other group accepts mail from all senders. Fails with `Exists` if the address is in
+    /// use, and with `Invalid` while any node runs a release that does not support groups.
     pub async fn create_group(&self, new: NewGroup) -> Result<AddressGroup> {
         let id = self.new_id().await?;
         let domain = self.domain(new.address.domain()).await?;
@@ -231,8 +231,9 @@ impl Directory {
             let before = group_in(tx, &found).await?;
             let mut group = before.clone();
             update(&mut group);
-            // If a commit with an unknown result is retried, the first attempt may already have changed the
-            // revision. The precondition is therefore checked only if something is left to change.
+            // This transaction is retried if the outcome of its commit is unknown. The first attempt may
+            // already have changed the group's revision, and the retry would then fail the precondition. The
+            // precondition is therefore checked only if something is left to change.
             if group != before {
                 self.precondition.check("the group", &before)?;
             }
@@ -252,8 +253,8 @@ impl Directory {
         write.await
     }
 
-    /// Deletes a group with its members. This takes several transactions, and the precondition is checked
-    /// only before the first transaction.
+    /// Deletes a group with its members. This takes several transactions, and the precondition (see
+    /// [`Directory::only_if`]) is checked only before the first transaction.
     pub async fn delete_group(&self, address: &Address) -> Result<()> {
         let group = self.existing_group(address).await?;
         self.precondition.check("the group", &group)?;
@@ -352,7 +353,7 @@ fn check(group: &AddressGroup) -> Result<()> {
     let is_label = local_part.split('.').all(|label| !label.is_empty());
     let fits = local_part.len() <= limits::LIST_NAME_OCTETS;
     if group.is_list && !(fits && is_label && local_part.bytes().all(is_plain)) {
-        // The name is restricted because it is part of the list's List-Id and return paths.
+        // A list's local part is restricted because it appears in the list's List-Id and return paths.
         let most = limits::LIST_NAME_OCTETS;
         let text = format!("a mailing list name may have at most {most} letters, digits, `-`, `_` or `.`");
         return Err(Error::Invalid(text.into()));

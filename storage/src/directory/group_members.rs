@@ -53,11 +53,11 @@ impl From<GroupMemberRecord> for GroupMember {
     }
 }
 
-/// Position in a list of members: the lookup key of the last member that was read.
+/// Position in a list of members: the [`Address::lookup_key`] of the last member that was read.
 pub type MemberCursor = String;
 
-/// Token that identifies a member in links and return paths of a mailing list. It consists of 16 lower-case
-/// letters and digits, cannot be guessed, and does not disclose the member's address.
+/// Token that identifies a member in the links and return paths of a mailing list. The token consists of 16
+/// lower-case letters and digits, cannot be guessed, and does not disclose the member's address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberToken(String);
 
@@ -86,8 +86,8 @@ impl MemberToken {
         &self.0
     }
 
-    /// Returns the reverse-path of mail to the member: `dev-owner+TOKEN@`. Mail to that address reaches the
-    /// owners of the list.
+    /// Returns the reverse-path for mail that the list sends to the member: `dev-owner+TOKEN@` for the list
+    /// `dev@`. Mail to the reverse-path reaches the owners of the list.
     pub fn return_path(&self, list: &AddressGroup) -> Option<Address> {
         let local_part = format!("{}{}+{}", list.address.local_part(), AddressGroup::OWNERS, self.0);
         Address::new(&local_part, list.address.domain().clone()).ok()
@@ -180,8 +180,8 @@ impl Directory {
         Ok(removed.into_inner())
     }
 
-    /// Changes a member's address, even if the group is full. If the new address is already a member, only
-    /// removes the old address.
+    /// Changes a member's address, even if the group is full. If the new address is already a member, removes
+    /// the old address and adds nothing.
     pub(super) async fn replace_group_member(
         &self,
         group: &AddressGroup,
@@ -249,7 +249,8 @@ impl Directory {
 
     /// Records that mail to a member has failed permanently. Counts at most one bounce a day. Suspends the
     /// member after bounces on [`limits::LIST_BOUNCE_DAYS`] different days. Returns whether this call
-    /// suspended the member. May return `false` for a suspension if the outcome of its commit was unknown.
+    /// suspended the member. If a commit with an unknown outcome was retried, may return `false` even though
+    /// this call suspended the member.
     pub async fn record_member_bounce(&self, group: &AddressGroup, member: &Address) -> Result<bool> {
         const DAY: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
         let key = keys::group_member(group.domain, group.id, &member.lookup_key());

@@ -1,4 +1,5 @@
-//! Builds and reads the directory's keys: subspace `d`, then one letter per kind.
+//! Builds and reads the directory's keys. Each key starts with the subspace `d`, followed by one letter for
+//! the kind of record.
 
 use bytes::Bytes;
 
@@ -72,7 +73,7 @@ pub(super) fn domain(id: DomainId) -> Bytes {
     writer(DOMAIN).u64(id.0).finish()
 }
 
-/// What a domain name refers to. Domains and alias domains share one namespace.
+/// Maps a domain name to its domain. Domains and alias domains share one namespace.
 pub(super) fn name(name: &DomainName) -> Bytes {
     writer(NAME).text(name.as_str()).finish()
 }
@@ -125,7 +126,7 @@ pub(super) fn canonical_address(address: &Address) -> String {
     format!("{}@{}", folded(address.local_part()), address.domain())
 }
 
-/// What a case-folded local part refers to in a domain. Accounts, aliases, groups and relay recipients share
+/// Maps a case-folded local part in a domain to its account, alias, group or relay recipient. All four share
 /// one namespace.
 pub(super) fn address(domain: DomainId, local_part: &str) -> Bytes {
     writer(ADDRESS).u64(domain.0).text(local_part).finish()
@@ -267,8 +268,8 @@ pub(super) fn held(account: AccountId) -> Bytes {
     writer(HELD).u64(account.0).finish()
 }
 
-/// An address that an account had before a rename. The value becomes empty once the address has been replaced
-/// in all groups.
+/// An address that an account had before a rename. The value is non-empty while groups may still contain the
+/// old address, and becomes empty once the new address has replaced it in all groups.
 pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
     writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
 }
@@ -404,9 +405,9 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The change log, and the keys that hold its trim position and the versionstamp of its latest entry. A
-/// migration to another database skips all these keys for two reasons: versionstamps are valid only within
-/// one database, and only running processes need the log.
+/// The entries of the change log, and the keys [`trimmed_through`] and [`latest`]. A migration to another
+/// database skips all these keys for two reasons: versionstamps are valid only within one database, and only
+/// running processes need the log.
 pub(crate) fn all_of_log() -> impl Iterator<Item = KeyRange> {
     [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
 }

@@ -24,7 +24,8 @@ pub(super) struct Lookup<'d> {
 }
 
 /// While the directory database is unavailable, these methods read the local replica. Because the replica may
-/// be out of date, a method that finds nothing in it fails with `Unavailable` instead of returning `None`.
+/// be out of date, a method that finds nothing in the replica fails with `Unavailable` instead of returning
+/// `None`. The exception is `account_of_enabled_domain`, which marks its result as possibly stale.
 impl Directory {
     /// Returns the domain that has this name, either as its own name or as an alias domain. The domain may be
     /// disabled.
@@ -45,9 +46,9 @@ impl Directory {
         lookup.reject_stale_absence(lookup.account(id).await?)
     }
 
-    /// Returns the account of an open session, or `None` if the account's domain is disabled. The result may
-    /// be stale. Fails with `Unavailable` if the database has been unavailable for longer than
-    /// `DirectoryConfig::stale_login_limit`.
+    /// Returns the account with this id, so that an open session can be checked. Returns `None` if the
+    /// account does not exist or its domain is disabled. The result may be stale. Fails with `Unavailable` if
+    /// the database has been unavailable for longer than `DirectoryConfig::stale_login_limit`.
     pub async fn account_of_enabled_domain(&self, id: AccountId) -> Result<MaybeStale<Option<Arc<Account>>>> {
         let lookup = self.lookup();
         let found = match lookup.account(id).await? {
@@ -105,8 +106,8 @@ impl Directory {
     }
 }
 
-/// These methods return what they find, even in the local replica. The caller checks whether the result is
-/// current enough.
+/// These methods return what they find, even if it comes from the local replica. The caller checks whether
+/// the result is current enough.
 impl Lookup<'_> {
     /// Whether every result so far is current.
     pub(super) fn is_current(&self) -> bool {
@@ -143,8 +144,9 @@ impl Lookup<'_> {
         if let Some(found) = shared.cache.get_fresh(&key) {
             return Ok(found);
         }
-        // A result from the replica is not cached. The replica may lack changes that the cache invalidator
-        // has already processed, so nothing would ever drop the stale entry.
+        // A result from the replica is not cached. The replica may lack a change that the cache invalidator
+        // has already processed. The cached entry would then be stale, and no later invalidation would drop
+        // it.
         self.used_replica.store(true, Ordering::Relaxed);
         read(ReadSource::Replica(copy)).await
     }

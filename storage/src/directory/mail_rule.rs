@@ -20,8 +20,8 @@ use crate::types::{Address, DomainName};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct MailRule {
-    /// What happens to mail that matches. `Accept` is allowed only with a test of the sender, because other
-    /// content cannot be authenticated.
+    /// What happens to mail that matches. `Accept` is allowed only with [`RuleTest::Sender`], because header
+    /// fields and attachments cannot be authenticated.
     pub action: RuleAction,
     /// The condition that mail must meet.
     pub test: RuleTest,

@@ -4,9 +4,9 @@
 use super::Directory;
 use crate::types::Secret;
 
-/// Number of distinct hint values. A wrong password matches a hint with a probability of 1 in `HINTS`. With
-/// more values, an attacker who has stolen both the data and the cluster key could rule out more password
-/// guesses by the hint alone, without computing their hashes.
+/// Number of distinct hint values. A wrong password matches a hint with a probability of 1 in `HINTS`. The
+/// number is small because an attacker with both the stored data and the cluster key can use a hint to rule
+/// out password guesses without computing their password hashes. More values would rule out more guesses.
 const HINTS: u8 = 16;
 
 impl Directory {

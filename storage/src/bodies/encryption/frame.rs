@@ -1,5 +1,5 @@
 //! Splits a body into frames of 64 KiB and seals each frame: compresses it if that saves space, then encrypts
-//! it. Reading a range decrypts and verifies only the frames that it touches.
+//! it. To read a range of a body, only the frames that overlap the range are decrypted and verified.
 //!
 //! The input to the encryption has two parts: one octet that names the codec, then the frame's data as
 //! encoded by that codec.
@@ -23,7 +23,7 @@ const RAW: u8 = 0;
 const ZSTD: u8 = 1;
 /// Mail is mostly text, for which the fastest level achieves most of the possible savings.
 const ZSTD_LEVEL: i32 = 1;
-/// Shorter frames are not compressed: zstd's header costs more than it saves.
+/// Frames shorter than this are not compressed, because zstd's header would cost more than compression saves.
 const COMPRESS_FROM_OCTETS: usize = 64;
 /// After an incompressible frame, this many frames are stored uncompressed. Then compression is tried again.
 const RAW_FRAMES_AFTER_MISS: u32 = 7;

@@ -1,11 +1,12 @@
 //! Encrypts bodies. Each body has a random key. The domain's key wraps the body's key, and the cluster key
-//! wraps the domain's key. Erasing a domain's key makes all its bodies unreadable.
+//! wraps the domain's key. Erasing a domain's key makes all bodies of that domain unreadable.
 //!
 //! Body keys are wrapped with AES-KW (RFC 3394), which needs no nonce: a domain key can wrap any number of
-//! body keys without a risk of nonce collisions. The few domain keys are wrapped with AES-256-GCM and a
-//! random nonce, with the domain's id as associated data. Frames are encrypted with AES-256-GCM under the
-//! body's own key. A frame's nonce consists of the frame's number and a flag that marks the last frame (the
-//! STREAM construction), so swapped, repeated and missing frames are detected.
+//! body keys without a risk of nonce collisions. There are only a few domain keys, so they are wrapped with
+//! AES-256-GCM and a random nonce. The domain's id is the associated data. Frames are encrypted with
+//! AES-256-GCM under the body's own key. A frame's nonce consists of the frame's number and a flag that marks
+//! the last frame (the STREAM construction), so decryption detects frames that are swapped, repeated or
+//! missing.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Runs all steps of garbage collection, and implements the step that deletes bodies without references. Each
-//! step uses a single transaction to check that nothing needs an object and to decide on its deletion
+//! Runs all steps of garbage collection, and implements the step that deletes bodies without references. In
+//! each step, the transaction that decides to delete an object also checks that nothing needs the object
 //! (invariant I5, docs/architecture.md).
 
 use std::time::Duration;
@@ -28,9 +28,9 @@ impl BodyStore {
         let unreferenced = self.collect_candidates(&mut collected).await;
         let rewritten = self.collect_segments(&mut memory, &mut collected).await;
         // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
-        // no writes until something is deleted. The clock is read from memory, since syncing it may need a
-        // write. The time in memory may lag behind the stored time, but is never ahead of it, so no object is
-        // deleted too early.
+        // no writes until something is deleted. For the same reason, the store clock is read from memory:
+        // syncing it with the stored time may need a write. The time in memory may lag behind the stored
+        // time, but is never ahead of it, so no object is deleted too early.
         let now = self.inner.db.clock().await?.now();
         let mut pass = DeletionPass::new(now, &mut collected);
         let settled = self.settle_objects(&mut memory, &mut pass).await;
@@ -38,7 +38,8 @@ impl BodyStore {
         settled.and(unreferenced).and(rewritten).map(|()| collected)
     }
 
-    /// Deletes each candidate body (`b c` keys) that has no reference left.
+    /// Goes through the bodies that are candidates for deletion (`b c` keys), and deletes each one that has
+    /// no reference left.
     async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
         let delay = self.inner.config.deletion_delay;
         let mut left = keys::candidates();
@@ -75,9 +76,9 @@ impl BodyStore {
     }
 }
 
-/// Deletes the body if it has no reference, and returns whether it was deleted. Deleted or not, the body is
-/// removed from the candidates for deletion, unless its record is `Corrupt`. If a deleted body has an object
-/// of its own, that object is kept for `delay`.
+/// Deletes the body if it has no reference, and returns whether it was deleted. In both cases the body stops
+/// being a candidate for deletion. If its record is damaged, fails with `Corrupt`, and the body remains a
+/// candidate. If a deleted body has an object of its own, that object is kept for `delay`.
 async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) -> Result<bool> {
     // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
     // meanwhile.

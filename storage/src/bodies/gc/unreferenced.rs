@@ -1,6 +1,6 @@
-//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks. The objects
-//! are therefore indexed by the time at which they lost their last reference, so that a run reads only the
-//! objects that are due for deletion.
+//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks, so many of
+//! them can be waiting for deletion. The objects are therefore indexed by the time at which they lost their
+//! last reference. A garbage collection run then reads only the entries that are due for deletion.
 
 use std::time::Duration;
 
@@ -23,10 +23,10 @@ const LONGEST_RUN: Duration = Duration::from_secs(60);
 
 /// Records that an object has no references any more, and is to be kept for `delay`.
 ///
-/// While any node runs the first release, the object is recorded in that release's format. Such a node
-/// deletes the object one hour (or its own configured delay) after the recorded time. That wait may be much
-/// shorter than `delay`. To keep the object long enough, the end of `delay` is recorded instead of the
-/// current time.
+/// While any node runs the first release of Sterna, the object is recorded in that release's format. Such a
+/// node deletes the object once its own deletion delay (one hour by default) has passed since the recorded
+/// time. That node's delay may be much shorter than `delay`. To keep the object long enough, the recorded
+/// time is then the current time plus `delay`.
 pub(super) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, delay: Duration) -> Result<()> {
     let now = tx.now().await?;
     if tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {
@@ -74,9 +74,9 @@ impl BodyStore {
         Ok(())
     }
 
-    /// Moves unreferenced objects from the list of pending objects to the index. Objects that are already due
-    /// for deletion are not moved. Does nothing while any node runs the first release, because such a node
-    /// would not find objects in the index.
+    /// Moves unreferenced objects from the list of pending objects to the index by time. Objects that are
+    /// already due for deletion are not moved. Does nothing while any node runs the first release, because
+    /// such a node would not find objects in the index.
     pub(super) async fn index_unreferenced(
         &self,
         pending: &[(ObjectName, PendingObject)],

@@ -1,5 +1,5 @@
 //! Tests that a bucket has the required features before the first body is written there. The test writes
-//! objects of its own. Conditional writes are tested and reported, but not required.
+//! temporary objects to the bucket. Conditional writes are tested and reported, but not required.
 
 use bytes::Bytes;
 use futures::TryStreamExt;

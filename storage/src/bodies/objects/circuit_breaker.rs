@@ -1,7 +1,7 @@
 //! Circuit breaker for the object store. Reads and writes have separate circuits, because a full or read-only
-//! bucket stays readable. While a circuit is open, interactive callers fail at once, except for one probe per
-//! interval. Tasks that wait for the object store are woken as soon as a request from any caller closes the
-//! circuit.
+//! bucket stays readable. While a circuit is open, requests of interactive callers fail at once. One request
+//! per interval is let through as a probe. Tasks that wait for the object store are woken as soon as a
+//! request from any caller closes the circuit.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use tokio::time::Instant;
 
 /// After retries are exhausted, interactive callers fail fast for this long; then one of them probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the store counts as failing after a failed write, in addition to [`PROBE_INTERVAL`]. Packing
-/// retries within this time. The failure must expire because an idle server writes nothing, and would never
-/// notice that the bucket accepts writes again.
+/// How long the store counts as failing after a failed write, in addition to [`PROBE_INTERVAL`]. If bodies
+/// are waiting, packing retries the write within this time. An idle server, however, writes nothing. If the
+/// failure did not expire, such a server would never notice that the bucket accepts writes again.
 const WRITE_FAILURE_TTL: Duration = Duration::from_secs(60);
 
 /// Circuit breaker with separate circuits for reads and writes.
@@ -107,8 +107,8 @@ impl CircuitBreaker {
         let mut may = true;
         self.0.send_if_modified(|seen| {
             may = lets_through(seen);
-            // Waiting tasks are not woken, since nothing has changed except perhaps the time of the next
-            // probe.
+            // Returning `false` avoids waking the waiting tasks. At most the time of the next probe has
+            // changed.
             false
         });
         may

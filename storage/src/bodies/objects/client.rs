@@ -1,6 +1,6 @@
 //! Sends requests to the object store. Each request has a timeout and counts towards a limit of concurrent
-//! requests. After a fault, a request is retried until the retry timeout expires. Object names are unique, so
-//! correctness never depends on conditional requests.
+//! requests. After a fault, a request is retried until the retry timeout expires. Object names are never
+//! reused, so correctness never depends on conditional requests.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -130,8 +130,8 @@ impl ObjectClient {
         }
     }
 
-    /// Reads a range of an object. Fails with `NotFound` if there is no such object; `Unavailable` at once
-    /// while the circuit breaker is open.
+    /// Reads a range of an object. Fails with `NotFound` if there is no such object. While the circuit
+    /// breaker is open, fails at once with `Unavailable`.
     pub(crate) async fn get(&self, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
         self.ensure_readable().await?;
         let path = self.at(&name.path());
@@ -191,12 +191,14 @@ impl ObjectClient {
         self.ensure_owned().await?;
         self.ensure_mounted().await?;
         let was_there = self.delete_at(&self.at(&name.path())).await.map_err(into_storage_error)?;
-        // Check the ownership marker after the deletion. A folder may have been unmounted, and a "not found"
-        // answer may mean that the whole bucket is missing.
+        // The ownership marker is checked after the deletion, for two reasons. A shared folder may have been
+        // unmounted meanwhile. And a "not found" answer may mean that the whole bucket is missing, not only
+        // the object.
         if was_there { self.ensure_mounted().await } else { self.ensure_marked().await }
     }
 
-    /// Deletes an object; returns whether it existed, if the service reports that.
+    /// Deletes an object. Returns `false` if the service reports that the object did not exist. Not every
+    /// service reports that.
     pub(super) async fn delete_at(&self, path: &Path) -> object_store::Result<bool> {
         match self.retried(0, || self.store().delete(path)).await {
             Ok(()) => Ok(true),
@@ -252,8 +254,8 @@ impl ObjectClient {
         let outcome = self.with_timeout(octets, request).await;
         match &outcome {
             Err(error) if is_retryable(error) => {}
-            // A shared folder that is not mounted also answers "not found", so this does not show that the
-            // store is available.
+            // A shared folder that is not mounted also answers "not found", so that answer does not prove
+            // that the store is available.
             Err(object_store::Error::NotFound { .. }) if self.bucket.shared_folder.is_some() => {}
             _ => self.presence.request_answered(),
         }

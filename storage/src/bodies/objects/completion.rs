@@ -1,6 +1,7 @@
 //! Completes a multipart upload. A missing answer can mean that the request was lost, or that the service is
-//! still joining the parts, which may take minutes. The client therefore repeats the request soon, but does
-//! not cancel the earlier requests. Between requests the client checks whether the object exists.
+//! still joining the parts, which may take minutes. The client therefore repeats the request soon, in case it
+//! was lost. It does not cancel the earlier requests, in case the service is still working on one of them.
+//! Between requests the client checks whether the object exists.
 
 use std::time::Duration;
 
@@ -49,7 +50,7 @@ impl Completion<'_> {
                 match tokio::time::timeout_at(again, requests.next()).await {
                     Ok(Some(Ok(_))) => return Ok(()),
                     Ok(Some(Err(error))) if requests.is_empty() => break Some(error),
-                    // An earlier request is still being processed.
+                    // One request has failed, but another one is still in flight.
                     Ok(Some(Err(_))) => {}
                     Ok(None) | Err(_) => break None,
                 }
@@ -79,9 +80,9 @@ impl Completion<'_> {
         self.objects.bucket().remote.as_ref().map_or(LONGEST_PAUSE, |remote| remote.timeout)
     }
 
-    /// Waits for the object to appear after the last request has failed with `error`. The object may still
-    /// appear because the service may have accepted an earlier request. In that case the service reports the
-    /// upload as unknown, and the object appears once the parts are joined.
+    /// Waits for the object to appear after the last request has failed with `error`. The service may have
+    /// accepted an earlier request. In that case it answers later requests with "unknown upload", and the
+    /// object still appears once the parts are joined.
     async fn await_object(&self, error: E) -> Result<()> {
         let (begun, mut backoff) = (Instant::now(), JOINING_BACKOFF);
         while begun.elapsed() <= JOINING_TIMEOUT {

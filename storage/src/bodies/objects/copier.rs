@@ -39,8 +39,8 @@ pub(crate) struct ObjectCopier {
 impl ObjectCopier {
     /// Copies an object of length `octets` and reads the copy back. Returns the hash of its content. Fails
     /// with `NotFound` on the source side if the object was deleted after it was listed. Fails with `Corrupt`
-    /// if the copy differs. `record_upload` stores the id of a multipart upload, so that a later run can
-    /// abort the upload.
+    /// if the copy differs. The callback `record_upload` must store the id of a multipart upload, so that a
+    /// later run can abort the upload if this copy is interrupted.
     pub(crate) async fn copy<F: Future<Output = Result<()>>>(
         &self,
         name: ObjectName,

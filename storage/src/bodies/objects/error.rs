@@ -42,8 +42,8 @@ pub(super) fn is_retryable(error: &E) -> bool {
 }
 
 /// If the service rejects every request because of a wrong setting, returns what the operator has to change.
-/// The HTTP status alone cannot identify this case, because most services also answer 400 to some requests
-/// that succeed when they are repeated.
+/// The HTTP status alone cannot identify this case, because most services use status 400 both for wrong
+/// settings and for temporary faults.
 pub(super) fn rejected_setting(error: &E) -> Option<String> {
     /// S3's error codes for a wrong region. AWS may also answer with a redirect that has no location.
     const REGION: [&str; 4] = [
@@ -95,8 +95,8 @@ pub(super) fn into_storage_error(error: E) -> Error {
     }
 }
 
-/// Converts the error of a write, and treats "not found" as temporary. On a write, that answer never refers
-/// to the object being written. It usually means that the bucket or the multipart upload is missing. A proxy
+/// Converts the error of a write, and treats "not found" as temporary. On a write, "not found" never refers
+/// to the object being written, but usually means that the bucket or the multipart upload is missing. A proxy
 /// may also answer "not found" while the service behind it is starting.
 pub(super) fn sorted_write(error: E) -> Error {
     match error {

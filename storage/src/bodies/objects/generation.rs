@@ -1,6 +1,6 @@
-//! Stores the generation of each node's data in a small object. The generation is a number that the node also
-//! stores in its data folder, and raises from time to time. If a data folder has a lower generation than the
-//! one in the object, the folder is an old copy.
+//! Stores the generation of each node's data in a small object in the bucket. The generation is a number that
+//! the node raises from time to time. The node also stores it in its data folder. If the generation in the
+//! data folder is lower than the one in the bucket, the folder is an old copy.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ impl Bucket {
 }
 
 /// Returns the object's name. The name contains the cluster's id, because a starting node uses the object
-/// before it has checked the bucket's owner.
+/// before it has checked the bucket's owner. At that point the bucket might belong to another cluster.
 fn name(cluster: [u8; 16], node: u64) -> String {
     format!("node-{}-{node}", BodyId(cluster))
 }

@@ -1,6 +1,6 @@
 //! A local folder as an object store, in which writes and deletions are durable when they return. The
 //! `object_store` crate syncs only writes. With that crate alone, a deleted object could reappear after a
-//! power loss, and no record would refer to the object any more.
+//! power loss, and would never be deleted again, because no record refers to it any more.
 
 use std::fmt;
 use std::fs::DirEntry;

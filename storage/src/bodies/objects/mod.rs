@@ -3,7 +3,7 @@
 //! Reading order: `ObjectName` (what is stored), `Bucket` (where it is stored), `BucketConfig` and
 //! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
 //! errors, listings, multipart uploads, objects with caller-chosen names, the copier between buckets, the
-//! checks of a bucket's owner and features, request metrics, and the local folder that can replace a bucket.
+//! checks of a bucket's owner and features, request metrics, and the local folder that can serve as a bucket.
 
 mod bucket;
 mod capabilities;

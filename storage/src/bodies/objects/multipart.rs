@@ -15,7 +15,8 @@ use super::error::{into_storage_error, is_retryable};
 use super::name::ObjectName;
 use crate::Result;
 
-/// A part that is being sent. Its result is needed to complete the upload.
+/// A part that is being sent. Pass its result to [`MultipartWrite::sent`], because completing the upload
+/// needs that result.
 pub(crate) type Sending = BoxFuture<'static, Result<Option<PartId>>>;
 
 /// An upload in progress. If it is dropped before completion, it must be aborted by its id.
@@ -60,9 +61,9 @@ impl ObjectClient {
         let aborted = self.retried(0, || remote.multipart.abort_multipart(&path, &id)).await;
         match aborted {
             // Services report an unknown upload in many ways (not found, forbidden, bad request), so these
-            // errors count as success. This could hide a real permission error. That is safe, because the
-            // caller keeps the upload's id until it has also deleted the object. The deletion uses the same
-            // credentials, so it fails if the service rejects them.
+            // errors count as success. A real permission error then counts as success too, but does no harm:
+            // the caller keeps the upload's id until it has also deleted the object. If the service rejects
+            // the credentials, that deletion fails as well, and the id is kept.
             Err(error) if is_retryable(&error) && !is_unknown_upload(&error) => {
                 Err(into_storage_error(error))
             }
@@ -117,7 +118,7 @@ impl MultipartWrite {
         }
     }
 
-    /// Sends the next part. Its result must be awaited before the next call.
+    /// Sends the next part. The returned future must be awaited before the next call.
     pub(crate) fn send(&mut self, payload: PutPayload) -> Sending {
         let octets = payload.content_length() as u64;
         self.octets += octets;

@@ -1,9 +1,9 @@
 //! Checks the owner of a bucket by reading the ownership marker, an object that names the cluster. Nothing
-//! else is read or written before that check, so that two clusters never share a bucket by mistake. Once a
-//! cluster has marked a bucket, it rejects any bucket without that marker, so that all nodes use the same
-//! bucket. A shared folder can be unmounted at any time, so its marker is checked before and after each
-//! write. If a deletion does not find its object, the marker is read to check whether the whole bucket is
-//! missing.
+//! else is read or written before that check, so that two clusters never share a bucket by mistake. Once the
+//! marker has been written, every node of the cluster rejects a bucket that lacks it. This ensures that all
+//! nodes use the same bucket. A shared folder can be unmounted at any time, so its marker is checked before
+//! and after each write. If an object to be deleted is not found, the marker is read to check whether the
+//! whole bucket is missing.
 
 use std::time::Duration;
 
@@ -117,7 +117,8 @@ impl ObjectClient {
             return Err(Error::Invalid(text.into()));
         }
         // Folders written by early versions have no marker, so a missing marker alone is not an error. But if
-        // the folder also lacks the expected segments, it may be the mount point of an unmounted disk.
+        // the metadata refers to segments and the folder contains none, the folder may be the mount point of
+        // an unmounted disk.
         if is_used && self.bucket.shared_folder.is_some() && self.holds_no_segment().await {
             let text = format!("{} lacks the expected segments: is it mounted?", self.bucket.name());
             return Err(Error::Unavailable(text.into()));

@@ -1,7 +1,7 @@
-//! Packs staged bodies into segments, then changes their records to the new location. A segment is durable
-//! before any record refers to it. A record changes only if its body has not moved since the body was read.
-//! After a crash at any point, each body is either still staged or in the segment. Garbage collection finds
-//! an unfinished segment through its upload record.
+//! Packs staged bodies into segments, then changes the bodies' records to point to the new location. A
+//! segment is durable before any record refers to it. A body's record is changed only if the body is still at
+//! the location from which packing read it. After a crash at any point, each body is either still staged or
+//! in the segment. Garbage collection finds an unfinished segment through its upload record.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ use crate::types::{BodyId, DomainId};
 use crate::{Error, Result};
 
 /// After this many long bodies have failed to upload, the remaining long bodies wait for the next run. Each
-/// failed attempt is costly: a late request may still create the object, so garbage collection has to repeat
-/// the deletion for a day.
+/// failed attempt is costly: a delayed request may still create the object, so garbage collection has to
+/// delete the object repeatedly for a day.
 const FAILED_LONG_BODIES: usize = 3;
 
 /// Totals of a packing run.
@@ -90,9 +90,9 @@ pub(in crate::bodies) struct PackableBody {
 }
 
 impl BodyStore {
-    /// Packs all staged bodies. Concurrent calls run one after another. A long body that cannot be written
-    /// stays staged, and its error is returned once the other bodies are packed. Any other error ends the run
-    /// at once, and the remaining bodies stay staged.
+    /// Packs all staged bodies. Concurrent calls run one after another. A long body that cannot be uploaded
+    /// stays staged. The run continues with the other bodies, and returns the first such error at the end.
+    /// Any other error ends the run at once, and the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
         // Check first that the object store is available. A failed upload would be recorded as abandoned, and
@@ -142,8 +142,8 @@ impl BodyStore {
         self.switch_locations(segment, octets, &entries, &gathering.sources).await
     }
 
-    /// Records an upload, then writes the segment's object. The object is durable when this returns, but no
-    /// body record refers to it yet.
+    /// Records in the metadata that an upload has started, then writes the segment's object. The object is
+    /// durable when this returns, but no body record refers to it yet.
     pub(in crate::bodies) async fn put_segment(
         &self,
         builder: Builder,
@@ -163,8 +163,8 @@ impl BodyStore {
         Ok((segment, octets, entries))
     }
 
-    /// Copies the domain's key to the object store, unless the key was erased. The bodies of such a domain
-    /// need not be recoverable.
+    /// Copies the domain's key to the object store, unless the key was erased. An erased key is not an error,
+    /// because the domain's bodies then need not be recoverable.
     async fn back_up_key(&self, domain: DomainId) -> Result<()> {
         match self.inner.domains.back_up(&self.inner.objects, domain).await {
             Err(Error::NotFound(_)) => Ok(()),

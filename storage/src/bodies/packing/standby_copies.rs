@@ -2,8 +2,8 @@
 //! bodies stay in the metadata, which standbys replicate. The wait keeps a body from existing only in the
 //! primary region.
 //!
-//! A standby announces itself periodically (key `b y`). It confirms each segment that it has copied (key
-//! `b a`), provided that the segment is still recorded as being uploaded.
+//! A standby announces itself periodically (key `b y`). After copying a segment, the standby writes a
+//! confirmation (key `b a`), provided that the segment's upload record still exists in the state `Uploading`.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -31,9 +31,9 @@ const SILENT_AFTER: Duration = Duration::from_secs(20);
 const MOST_WAITING_SEGMENTS: u64 = 8;
 
 impl BodyStore {
-    /// Waits until all standbys have copied a segment. Continues without them after a timeout, or if many
-    /// bodies are staged. For the next segment, packing waits for the standbys again, since a broken network
-    /// link may have recovered by then.
+    /// Waits until all standbys have copied a segment. Stops waiting after a timeout, or if many bodies are
+    /// staged. Even after a timeout, packing waits for the standbys again at the next segment, because a
+    /// broken network link may have recovered by then.
     pub(in crate::bodies) async fn wait_for_standbys(&self, segment: SegmentId) {
         let begun = Instant::now();
         loop {

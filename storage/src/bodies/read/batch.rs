@@ -43,7 +43,8 @@ enum OpenState {
 }
 
 impl OpenState {
-    /// Returns the octets of memory that the loaded body needs. Returns 0 if the body will be streamed.
+    /// Returns the memory that the body needs once it is loaded, in octets. Returns 0 if the body will be
+    /// streamed.
     fn octets(&self) -> u64 {
         match self {
             Self::Loaded(plain) => plain.len() as u64,
@@ -61,9 +62,9 @@ fn is_loaded(stored: &BodyDecoder) -> bool {
 
 impl BodyStore {
     /// Opens bodies in the given order. Short bodies are loaded in advance, in batches of up to
-    /// `ahead_octets`. A batch always contains at least one body. The next batch is loaded once the caller
-    /// has consumed the previous batch. Long bodies are streamed when they are read. A body that cannot be
-    /// opened appears in the stream as an error, and the stream continues.
+    /// `ahead_octets`. A batch contains at least one body, even if that body is larger. The next batch is
+    /// loaded once the caller has consumed the previous batch. Long bodies are streamed when they are read. A
+    /// body that cannot be opened appears in the stream as an error, and the stream continues.
     pub fn read_many(
         &self,
         ids: Vec<BodyId>,
@@ -169,8 +170,8 @@ impl BodyStore {
         self.decode_all(bodies.into_iter().map(|body| (sealed(&body), body)).collect()).await
     }
 
-    /// Decrypts and decompresses bodies, given their sealed octets. That is almost half of the work of a
-    /// download, so a second thread helps if there are many bodies.
+    /// Decrypts and decompresses bodies, given their sealed octets. These two steps are almost half of the
+    /// work of a download, so a second thread helps if there are many bodies.
     async fn decode_all(&self, bodies: Vec<(Option<Bytes>, Opened)>) -> Vec<(usize, Result<BodyReader>)> {
         let are_many = bodies.len() >= BODIES_SCAN;
         let (store, pending) = (self.clone(), Arc::new(Mutex::new(bodies.into_iter())));
@@ -194,8 +195,8 @@ impl BodyStore {
     fn decode(&self, body: Opened, sealed: Option<Bytes>) -> Result<BodyReader> {
         match sealed {
             Some(sealed) => self.decode_sealed(&body, &sealed),
-            // The segment was repacked or cannot be read. Reading the body separately will find its new
-            // location or return the error.
+            // The segment was repacked or cannot be read. The returned reader fetches the body separately,
+            // and then either finds its new location or fails with the read error.
             None => Ok(BodyReader::stored_with(self.clone(), body.id, body.stored)),
         }
     }

@@ -17,8 +17,9 @@ pub(crate) enum PendingObject {
     Uploading(Timestamp),
     /// The object has no references, and its deletion delay counts from this time. The time may be in the
     /// future (see `schedule_deletion`). This state is written only while some node still runs the first
-    /// release of Sterna. Otherwise unreferenced objects have keys of their own (`keys::unreferenced`), so
-    /// that garbage collection need not read all of these objects in each run.
+    /// release of Sterna. Once all nodes run a later release, unreferenced objects are recorded under
+    /// separate keys (`keys::unreferenced`), so that garbage collection need not read all their records in
+    /// each run.
     Unreferenced(Timestamp),
     /// The upload was abandoned. A late PUT may still create the object, so the object is deleted repeatedly
     /// until this time.
@@ -39,8 +40,9 @@ impl PendingObject {
 
     pub(crate) fn decode(from: &[u8]) -> Result<Self> {
         let (kind, at) = match from {
-            // Version 1 stored a time only for abandoned objects. The other states get the time 0 and
-            // therefore count as expired. If such an upload is in fact still running, it has to be repeated.
+            // Version 1 of this record stored a time only for abandoned objects. The other states get the
+            // time 0 and therefore count as expired. If an upload with such a record is in fact still
+            // running, the upload has to be repeated.
             [1, kind @ (0 | 1)] => (*kind, Timestamp::from_millis(0)),
             [1, kind @ 2, at @ ..] | [UPLOAD_VERSION, kind, at @ ..] => {
                 let at = at.try_into().map_err(|_| corrupt("upload record of a wrong length"))?;

@@ -2,8 +2,8 @@
 //! of fixed length that locates and verifies the footer. An object that holds a single body has the same
 //! format.
 //!
-//! Objects are immutable. Their bodies can be recovered without the metadata. Recovery needs only the cluster
-//! key, because the bucket also holds the wrapped domain keys.
+//! Objects are immutable. Their bodies can be recovered without the metadata. Besides the bucket, recovery
+//! needs only the cluster key, because the wrapped domain keys are in the bucket too.
 
 use bytes::{Buf, Bytes};
 
@@ -29,8 +29,9 @@ pub(crate) struct SegmentEntry {
     /// Offset of its first frame in the object.
     pub(crate) offset: u64,
     pub(crate) header: Header,
-    /// Owners of the body when it was packed, at most [`BODY_OWNERS_LISTED`]. Empty if the object was written
-    /// before the body's record was committed, because the body had no owners yet.
+    /// Owners of the body when it was packed, at most [`BODY_OWNERS_LISTED`]. If the writer uploads a body
+    /// directly, without staging it, the body has no owners yet, because its record is committed later. The
+    /// list is then empty, unless the writer knew the owner in advance.
     pub(crate) owners: Vec<Owner>,
 }
 
@@ -109,7 +110,8 @@ impl Trailer {
         if footer.len() != self.footer_octets || crc32c::crc32c(footer) != self.crc {
             return Err(corrupt("segment footer does not match its checksum"));
         }
-        // A damaged entry count must not reserve more memory than the footer can fill.
+        // The entry count may be damaged, so memory is reserved only for as many entries as fit in the
+        // footer.
         let mut entries = Vec::with_capacity(self.entries.min(footer.len() / ENTRY_LEAST_OCTETS));
         for _ in 0..self.entries {
             entries.push(SegmentEntry::decode(&mut footer)?);

@@ -1,4 +1,5 @@
-//! A fully written body that is committed in the same transaction as its first owner.
+//! A fully written body that is committed in the same transaction as its first owner, such as a message in a
+//! mailbox.
 
 use std::sync::Arc;
 
@@ -15,8 +16,8 @@ use crate::limits::ABANDONED_OBJECT_CLEANUP;
 use crate::types::BodyId;
 use crate::{Error, Result};
 
-/// A complete body, ready to be committed. Cheap to clone. When the last clone is dropped, a body that was
-/// not committed is abandoned, and the next garbage collection deletes it.
+/// A complete body, ready to be committed. Cheap to clone. If the last clone is dropped before the body is
+/// committed, the body is abandoned, and the next garbage collection deletes it.
 #[derive(Clone)]
 pub struct StagedBody {
     /// Id of the body.
@@ -28,7 +29,8 @@ pub struct StagedBody {
     pub(super) pieces: Vec<Bytes>,
     // Number of sealed octets that are still to be packed; `None` for a body in an object of its own.
     pub(super) unpacked_octets: Option<u64>,
-    // Upload intent of a long body. Committing the body removes the intent.
+    // Upload intent of a long body: the record of its upload in progress. Committing the body removes the
+    // intent.
     pub(super) intent: Option<Arc<UploadIntent>>,
 }
 

@@ -2,7 +2,8 @@
 //! short body waits in memory for the caller's transaction. For a long body, the writer first commits an
 //! upload intent (a record of the upload in progress), then uploads the body part by part to an object of its
 //! own. If the object store is unavailable or no upload memory is free, a long body is stored in pieces in
-//! the metadata instead, and the same intent covers these pieces.
+//! the metadata instead, and the same upload intent lets garbage collection find these pieces if the body is
+//! never committed.
 
 use std::sync::Arc;
 
@@ -106,8 +107,9 @@ impl BodyWriter {
         self.size
     }
 
-    /// Writes the next octets. `TooLarge` beyond [`BODY_OCTETS`]; `Unavailable` or `DiskFull` if a long body
-    /// cannot be stored anywhere at the moment. After an error the writer can only be dropped.
+    /// Writes the next octets. Fails with `TooLarge` if the body exceeds [`BODY_OCTETS`]. Fails with
+    /// `Unavailable` or `DiskFull` if a long body cannot be stored anywhere at the moment. After an error the
+    /// writer can only be dropped.
     pub async fn write(&mut self, mut octets: &[u8]) -> Result<()> {
         self.size += octets.len() as u64;
         if self.size > BODY_OCTETS {
@@ -181,8 +183,8 @@ impl BodyWriter {
             return Ok(());
         }
         let name = ObjectName::Body(self.id);
-        // The circuit breaker is checked before memory is reserved. During an outage, this upload would
-        // otherwise wait for memory that is held by stalled uploads.
+        // The circuit breaker is checked before `ObjectUpload::begin` reserves memory. Otherwise, during an
+        // outage, this upload would wait for memory that is held by stalled uploads.
         let upload = match inner.objects.allows_write() {
             true => ObjectUpload::begin(self.bodies.clone(), name).await.map(Some),
             false => Ok(None),
