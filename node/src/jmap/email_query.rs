@@ -2,8 +2,8 @@
 //!
 //! A query works on rows in memory ([`super::email_rows`]). If the filter restricts the query to one mailbox,
 //! and the query needs no data from other mailboxes, only the rows of that mailbox are read. Otherwise the
-//! rows of the whole account are read. A message is searched for text only if the other conditions do not
-//! decide whether it matches.
+//! rows of the whole account are read. The text of a message is searched only if the filter's other
+//! conditions do not already decide whether the message matches.
 
 use std::collections::HashSet;
 
@@ -85,9 +85,10 @@ struct ChangesArguments {
     query: QueryArguments,
 }
 
-/// Runs `Email/queryChanges`. Reports every changed Email as removed, and also as added if it matches now. If
-/// the query collapses Threads or uses their keywords, all Emails of a changed Thread are reported in this
-/// way, because any of them may have entered the results, left them or moved.
+/// Runs `Email/queryChanges`. Reports each updated or destroyed Email as removed. Reports each created or
+/// updated Email as added if it matches now. If the query collapses Threads or uses their keywords, the other
+/// Emails of a changed Thread count as updated too, because any of them may have entered the results, left
+/// them or moved.
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, limits::JMAP_OBJECTS_IN_GET).await?;

@@ -95,9 +95,9 @@ impl<'s> EmailFinder<'s> {
     }
 }
 
-/// Reads the metadata of `copies`, and keeps those with the Email id `id`. The remaining copies share the
-/// body but belong to other Emails: an Email id also depends on the arrival time and on the header fields
-/// that were prepended for the recipient.
+/// Reads the metadata of `copies`, and keeps the copies that have the Email id `id`. The remaining copies
+/// share the body but belong to other Emails: an Email id also depends on the arrival time and on the header
+/// fields that were prepended for the recipient.
 async fn read(
     store: &MailStore,
     account: AccountId,

@@ -87,7 +87,7 @@ pub(super) struct ThreadId(u64);
 
 impl ThreadId {
     /// Computes the Thread of an Email. `references` holds the identifiers in the message's References field.
-    /// It is needed only if the summary lacks these identifiers.
+    /// The caller needs to pass it only if `summary` lacks these identifiers.
     pub(super) fn new(email: EmailId, summary: &Summary<'_>, references: Option<&str>) -> Self {
         let answered = references.or(summary.references.as_deref()).unwrap_or_default();
         let first = answered.split(' ').find(|id| !id.is_empty()).map(str::to_owned);

@@ -225,7 +225,8 @@ struct QueryChangesArguments {
     query: QueryArguments,
 }
 
-/// Reports all results as removed and added again, which is cheap because there are few mailboxes.
+/// Runs `Mailbox/queryChanges`. If the state has changed, reports every mailbox of the old state as removed,
+/// and every current result as added. This is cheap because an account has few mailboxes.
 pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
@@ -273,7 +274,7 @@ fn results(given: &QueryArguments, folders: &Folders) -> MethodResult<Vec<String
     {
         return Err(MethodError::described("unsupportedSort", unknown.property.clone()));
     }
-    // With `sortAsTree`, a mailbox has one sort key for each level.
+    // With `sortAsTree`, a mailbox is sorted by its path: the keys of its ancestors, then its own key.
     let path = |folder: &Folder| {
         let mut path = vec![Key::of(folder)];
         let mut parent = folder.parent.as_deref().filter(|_| given.sort_as_tree);

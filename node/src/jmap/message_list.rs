@@ -28,7 +28,7 @@ pub(super) struct ListedMessage {
     pub(super) thread: ThreadId,
     /// Internal date, in milliseconds.
     pub(super) received_ms: i64,
-    /// Date field, in seconds.
+    /// Time in the `Date` header field, in seconds.
     pub(super) sent_s: i64,
     pub(super) size_octets: u64,
 }
@@ -117,7 +117,7 @@ async fn read_step(
     let mut stored = std::pin::pin!(context.store.headers_and_summaries(account, id, range));
     let mut next = stored.next().await.transpose()?;
     for (uid, record) in records {
-        // Skips the summaries of expunged messages, which are still stored.
+        // The summary of an expunged message may still be stored. Skip such summaries.
         while next.as_ref().is_some_and(|(other, _)| *other < uid) {
             next = stored.next().await.transpose()?;
         }
@@ -152,8 +152,8 @@ async fn list(
     }))
 }
 
-/// Reads a message's references from its header. Returns `None` without reading if the summary already has
-/// the references. Only summaries written by older releases lack them.
+/// Reads the message identifiers in a message's References (or In-Reply-To) field. Returns `None` without
+/// reading if the summary already has the references. Only summaries written by older releases lack them.
 pub(super) async fn read_references(
     context: &ImapContext,
     record: &MessageMetadata,

@@ -1,17 +1,18 @@
-//! JMAP for mail (RFC 8620, RFC 8621), served on the same HTTP ports as the accounts' web pages. It shares
-//! mailboxes, search, logins and sending with IMAP and submission.
+//! JMAP for mail (RFC 8620, RFC 8621), served on the same HTTP ports as the accounts' web pages. JMAP uses
+//! the same mailboxes, search and logins as IMAP, and sends mail in the same way as SMTP submission.
 //!
 //! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. All copies refer to
 //!   the same body, and the Email id contains the id of that body. Each account records which of its messages
 //!   refer to a body, so the copies can be found from the Email id (`emails`).
 //! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Any node can parse a state, and read
-//!   the later changes from the change logs. The answer is `cannotCalculateChanges` if a log no longer
-//!   reaches back to that state, a mailbox was deleted, or data was lost (`state`, `email_changes`).
+//!   the changes since that state from the change logs of the mailboxes. The answer is
+//!   `cannotCalculateChanges` if a log no longer reaches back to that state, a mailbox was deleted, or data
+//!   was lost (`state`, `email_changes`).
 //! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is
 //!   stored (`ids`).
 //! - **Queries** work on one list of messages per mailbox. A list takes 64 octets per message. A node keeps
-//!   the lists in a cache of limited size, and adds new messages to them (`message_list`). A query takes
-//!   memory for its rows from the node's budget (`email_rows`).
+//!   the lists in a cache of limited size, and adds new messages to them (`message_list`). A query builds
+//!   rows from the lists, and takes the memory for these rows from the node's budget (`email_rows`).
 //! - **Uploads** are stored like expunged messages, which the store retains for a limited time but does not
 //!   show in any mailbox (`MailStore::retain`).
 //!

@@ -1,5 +1,5 @@
-//! `PushSubscription/get` and `PushSubscription/set` (RFC 8620 §7.2). A client sees only the subscriptions
-//! that were created with the credential that the client is using.
+//! `PushSubscription/get` and `PushSubscription/set` (RFC 8620 §7.2). A subscription is visible only to
+//! clients that log in with the credential that created it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,8 @@ struct Keys {
     auth: String,
 }
 
-/// Returns a hash that is used to detect that a subscription's credential has been revoked.
+/// Returns a hash for the credential. Each subscription stores this hash. If the hash differs later, the
+/// credential counts as revoked.
 ///
 /// - Password: the hash changes with the password or the second-factor setting.
 /// - App password: the hash is constant. The server checks separately whether the app password still exists.
@@ -152,7 +153,7 @@ fn types(object: &Value) -> Result<Option<Vec<String>>, SetError> {
     }
 }
 
-/// Returns the subscription that a client describes. Its URL is not checked yet.
+/// Parses a client's description of a new subscription. The caller must still check the URL.
 fn parse(
     object: &Value,
     (credential, credential_mark): (Credential, [u8; 16]),
@@ -241,7 +242,8 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
 }
 
 /// Applies a patch, all or nothing. Returns the properties that the server has set to a value other than the
-/// requested one. If the patch verifies the subscription, pushes begin with the changes after `states`.
+/// requested one. If the patch supplies the verification code for the first time, `states` is recorded as the
+/// starting point: only later changes are pushed.
 fn apply(
     one: &mut PushSubscription,
     patch: &Value,

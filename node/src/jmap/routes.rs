@@ -2,8 +2,9 @@
 //!
 //! Each request carries a login: a password or app password (Basic), or a token of an identity provider
 //! (Bearer). Web pages of any origin may send requests (CORS). JMAP does not authenticate by cookie, but a
-//! browser may add a stored Basic login to a request. So forms and WebSockets of other sites are refused,
-//! and so are their API requests that need no preflight.
+//! browser may add a stored Basic login to a request. The server therefore refuses three kinds of request
+//! from other sites: forms, WebSocket handshakes, and API requests that carry a Basic login but need no CORS
+//! preflight.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -149,14 +150,15 @@ fn is_other_origin(headers: &HeaderMap, base: &str) -> bool {
 }
 
 /// Returns whether another site sent the request by a form or a `no-cors` fetch. Neither can set an
-/// Authorization header, so any login is one that the browser has stored.
+/// Authorization header, so a login in such a request must have been stored and added by the browser.
 ///
-/// A CORS fetch passes with any content type, because web clients upload plain text with their own login.
-/// API requests are also checked by [`may_use_stored_login`].
+/// Returns false for a CORS fetch, whatever its content type, because web clients upload plain-text files
+/// with an Authorization header that they set themselves. API requests are also checked by
+/// [`may_use_stored_login`].
 fn is_cross_site_form(headers: &HeaderMap, base: &str) -> bool {
     let is_form = match forwarded(headers, "sec-fetch-mode") {
         Some(mode) => matches!(mode, "navigate" | "no-cors"),
-        // Older browsers send no mode. Their forms ask for a page.
+        // Older browsers send no `Sec-Fetch-Mode`. Their forms are recognized by `Accept: text/html`.
         None => forwarded(headers, "accept").is_some_and(|types| types.starts_with("text/html")),
     };
     is_form && is_other_origin(headers, base)
@@ -164,8 +166,9 @@ fn is_cross_site_form(headers: &HeaderMap, base: &str) -> bool {
 
 /// Returns whether another site may have sent an API request with a Basic login that the browser has stored.
 ///
-/// JSON, which RFC 8620 §3.1 requires, needs a preflight. The preflight fails for a fetch with a stored
-/// login, because [`allow_other_sites`] does not allow credentials.
+/// A request with the content type `application/json`, which RFC 8620 §3.1 requires, is safe: the browser
+/// sends a preflight first. If the fetch would use a stored login, that preflight fails, because
+/// [`allow_other_sites`] does not allow credentials.
 fn may_use_stored_login(headers: &HeaderMap, base: &str) -> bool {
     let starts_with = |name: &str, separator: char, wanted: &str| {
         let first = forwarded(headers, name).and_then(|value| value.split(separator).next());
@@ -269,8 +272,8 @@ async fn call(
     }
 }
 
-/// Reads a request body into memory. Reserves four times the body's size from the node's budget, to cover the
-/// parsed form too.
+/// Reads a request body into memory. Reserves four times the body's size from the node's budget, so that the
+/// reservation also covers the parsed JSON.
 async fn read(
     context: &JmapContext,
     peer: IpAddr,

@@ -19,7 +19,8 @@ const MAILBOX: u8 = 2;
 pub(super) struct EmailState {
     /// The mailboxes, sorted by UIDVALIDITY, which identifies a mailbox.
     pub(super) mailboxes: Vec<KnownMailbox>,
-    /// The last change that the client received, if it received only part of a mailbox's changes.
+    /// Set if the client has received only some of a mailbox's changes. Identifies the last change that the
+    /// client received.
     pub(super) partial: Option<ReportedChange>,
 }
 
@@ -59,7 +60,7 @@ impl EmailState {
     }
 
     /// Returns whether a client that holds `state` knows all changes up to `self`. The comparison ignores
-    /// UIDNEXT, because a file upload also consumes a UID, although it changes no Email.
+    /// UIDNEXT, because a file upload raises UIDNEXT without changing any Email.
     pub(super) fn is_known_by(&self, state: &str) -> bool {
         let changes = |state: &Self| -> Vec<_> {
             state.mailboxes.iter().map(|mailbox| (mailbox.uid_validity, mailbox.modseq)).collect()
@@ -119,8 +120,9 @@ pub(super) struct HashedMailbox {
     /// 24-bit hash of the properties other than the counts.
     pub(super) properties: u32,
     /// 24-bit hash of HIGHESTMODSEQ and the three message counts: total, unseen and deleted. The counts alone
-    /// would not reveal changes of `$draft` or of Threads. If the mailbox can share unread Threads with other
-    /// mailboxes, the hash also covers their HIGHESTMODSEQ.
+    /// would not reveal changes of `$draft` or of Threads. An unread Thread can span several mailboxes. So
+    /// for a non-empty mailbox other than the trash, the hash also covers HIGHESTMODSEQ of all other such
+    /// mailboxes.
     pub(super) counts: u32,
 }
 
@@ -131,7 +133,8 @@ impl MailboxState {
             let [first, second, third, ..] = *hash.as_bytes();
             u32::from_be_bytes([0, first, second, third])
         };
-        // An Email in one mailbox can change `unreadThreads` of another. The trash is counted separately.
+        // An Email in one mailbox can change `unreadThreads` of another. That does not apply to the trash,
+        // where unread Threads are counted separately.
         let shares_threads =
             |folder: &super::folders::Folder| folder.counters.messages > 0 && folder.role != Some("trash");
         let sharing = folders.list.iter().filter(|folder| shares_threads(folder));
@@ -158,7 +161,8 @@ impl MailboxState {
         Self(mailboxes)
     }
 
-    /// Returns the state after at most `most` of the changes that lead to `target`.
+    /// Returns an intermediate state between `self` and `target`. Of the mailboxes that differ between the
+    /// two, at most `most` are brought up to date.
     pub(super) fn towards(&self, target: &Self, mut most: usize) -> Self {
         let all: BTreeSet<u32> = self.iter().chain(target.iter()).map(|known| known.uid_validity).collect();
         let next = |uid_validity: u32| {

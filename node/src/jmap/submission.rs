@@ -1,6 +1,6 @@
-//! `EmailSubmission/set` and the other `EmailSubmission` methods (RFC 8621 §7): sends messages as port 587
-//! does, with the same rights and limits. A submission cannot be cancelled (`undoStatus` is always `final`),
-//! and no object is stored for it. Delivery reports arrive by mail.
+//! `EmailSubmission/set` and the other `EmailSubmission` methods (RFC 8621 §7). Messages are sent with the
+//! same rights and limits as in SMTP submission on port 587. A submission cannot be cancelled (`undoStatus`
+//! is always `final`), and no object is stored for it. Delivery reports arrive by mail.
 
 use std::collections::{HashMap, HashSet};
 
@@ -178,8 +178,8 @@ fn mail_from(given: &EnvelopeAddress) -> Result<(Option<SmtpAddress>, MailParame
     };
     let parameters = parameter::mail_parameters(&smtp_parameters(given)?);
     let parameters = parameters.map_err(|error| invalid(error.to_string()))?;
-    // 8BITMIME and SMTPUTF8 are always declared here. Whether the message really needs them is determined
-    // before it is relayed.
+    // 8BITMIME and SMTPUTF8 are always declared here. Before the server relays the message, it determines
+    // whether the message really needs them.
     let extended =
         MailParameters { body: BodyKind::EightBitMime, smtp_utf8: true, size_octets: None, ..parameters };
     Ok((sender, extended))
@@ -208,7 +208,7 @@ fn invalid_recipients(recipients: Vec<String>, why: &str) -> SetError {
     SetError::new("invalidRecipients", why).with("invalidRecipients", recipients)
 }
 
-/// Returns the parameters as a client of port 587 would write them.
+/// Returns the parameters as an SMTP client would write them in a MAIL or RCPT command.
 fn smtp_parameters(address: &EnvelopeAddress) -> Result<String, SetError> {
     let mut text = String::new();
     for (name, value) in address.parameters.iter().flatten() {

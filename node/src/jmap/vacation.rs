@@ -1,9 +1,10 @@
 //! `VacationResponse/get` and `/set` (RFC 8621 §8): the out-of-office note, which is also shown on the
 //! account's page in the console.
 //!
-//! JMAP and the console write the same Sieve script. The script's first line contains the note and the
-//! console's filter rules as JSON. The console supports only whole days. Times of day are kept in separate
-//! fields, which are lost when the console saves the note.
+//! JMAP and the console write the same Sieve script. The script's first line contains JSON with the note and
+//! with the filter rules that were set in the console. In the console, the note's period consists of whole
+//! days. The exact times that a JMAP client sets are kept in separate JSON fields, which are lost when the
+//! console saves the note.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -173,8 +174,8 @@ async fn load(request: &Request<'_>) -> MethodResult<(Stored, bool)> {
     let is_active = scripts.iter().any(|script| script.is_active && script.name == SCRIPT);
     let text = directory.script(request.id(), SCRIPT).await?;
     let mut stored = text.as_deref().and_then(Stored::read).unwrap_or_default();
-    // If another script is active, it is included so that it keeps working. The console does the same when it
-    // saves the note.
+    // Saving the note activates the note's script. If another script is active now, the note's script
+    // includes it, so that the other script keeps working. The console does the same when it saves the note.
     stored.include = other.map(|script| script.name.clone()).or(stored.include);
     Ok((stored, is_active))
 }
