@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-/// Maximum length of a POP3 line in octets, without its line ending. RFC 2449 §4 requires 255; a base64
-/// response to AUTH may be 4/3 as long as the gateway's `SASL_RESPONSE_OCTETS`.
+/// Maximum length of a POP3 line in octets, without its line ending. RFC 2449 §4 requires only 255. The limit
+/// is higher because a response to AUTH, in base64, may be 4/3 as long as the gateway's
+/// `SASL_RESPONSE_OCTETS`.
 pub const POP3_LINE_OCTETS: usize = 12 * 1024;
 
 /// Number of invalid commands after which a POP3 session is closed. A real client makes few mistakes, whereas
@@ -75,7 +76,8 @@ pub const IMAP_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum criteria of one SORT. This is more than the number of distinct sort keys.
 pub const IMAP_SORT_CRITERIA: usize = 16;
 /// With at least this many messages, SORT and THREAD compute their result on a separate thread, so that they
-/// do not delay other sessions. Sorting by precomputed ranks is faster, so its threshold is higher.
+/// do not delay other sessions. SORT compares precomputed ranks, which is faster, so it needs more messages
+/// to reach this threshold.
 pub const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
 /// Size of a node's cache of columns (the values by which SEARCH, SORT and THREAD compare messages), in
 /// octets.
@@ -125,7 +127,8 @@ pub const IMAP_BATCH_OCTETS: usize = 1 << 20;
 /// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
 /// from the node's budget. When the budget runs low, bodies are read one by one.
 pub const IMAP_READ_AHEAD_OCTETS: usize = 512 * 1024;
-/// Two requested messages are read in one range if their sequence numbers differ by at most this much.
+/// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
+/// most this much.
 pub const IMAP_RANGE_GAP: u32 = 8;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const IMAP_HEADER_OCTETS: u64 = 1 << 20;
@@ -138,9 +141,9 @@ pub const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 pub const IMAP_COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum pause within the message of an APPEND.
 pub const IMAP_LITERAL_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Minimum rate of an APPEND in octets per second. The deadline is the time that the literal takes at this
-/// rate, plus [`IMAP_LITERAL_IDLE_TIMEOUT`]. Without this limit, a client that sends an octet a minute would
-/// hold a connection and memory for days.
+/// Minimum rate of an APPEND in octets per second. The time limit for a literal is the time that its transfer
+/// would take at this rate, plus [`IMAP_LITERAL_IDLE_TIMEOUT`]. Without this limit, a client that sends an
+/// octet a minute would hold a connection and memory for days.
 pub const IMAP_LITERAL_RATE: u64 = 256;
 /// How long an APPEND waits for memory from the node's budget.
 pub const IMAP_BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
@@ -233,8 +236,8 @@ pub const ADMIN_CONNECTIONS: usize = 256;
 /// Maximum connections to the admin API from one source. The limit prevents a faulty program from using up
 /// the connections that administrators and health checks need.
 pub const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
-/// Maximum size of a response that the command line reads, in octets. In a streamed response the limit
-/// applies to each line.
+/// Maximum size of an admin API response that the command-line client reads, in octets. In a streamed
+/// response the limit applies to each line.
 pub const ADMIN_ANSWER_OCTETS: usize = 16 * 1024 * 1024;
 /// Maximum line length in an import file, in octets: enough for an address, a name and a hash, with a margin.
 pub const IMPORT_LINE_OCTETS: usize = 8 * 1024;
@@ -248,13 +251,13 @@ pub const DOCTOR_EQUAL_RESULTS: u32 = 3;
 /// How often each node checks whether the daily doctor run is due, and reads the last result to update the
 /// node's metrics.
 pub const DOCTOR_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a node waits after a failed run before it starts another one.
+/// How long a node waits after a failed doctor run before it starts another one.
 pub const DOCTOR_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Number of domains or hosts in a page of stored findings. The findings of one domain or host may take
 /// 100,000 octets.
 pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
-/// Maximum length of each text field that an operator sends to accept a finding, in octets. These fields are
-/// the subject (such as a domain or host), the name of the check, and the note.
+/// Maximum length of each text field in an operator's request to accept a doctor finding, in octets. These
+/// fields are the subject (such as a domain or host), the name of the check, and the note.
 pub const DOCTOR_TEXT_OCTETS: usize = 400;
 /// Maximum addresses that are looked up in block lists for each network in `outbound.public_addresses`.
 pub const DOCTOR_NETWORK_ADDRESSES: usize = 16;
@@ -292,7 +295,7 @@ pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
 pub const IMPORT_CONCURRENT_BODIES: usize = 8;
 /// Number of changes that `sterna apply` requests at the same time.
 pub const APPLY_REQUESTS: usize = 8;
-/// Page size that the command line requests.
+/// Page size that the command-line client requests for listings.
 pub const CLI_PAGE_ITEMS: usize = 500;
 
 /// Octets that a POP3 session takes from the node's memory budget to send a message: 64 KiB each for the
@@ -352,13 +355,14 @@ pub const JMAP_FILTER_CONDITIONS: usize = 200;
 pub const JMAP_FILTER_TEXTS: usize = 16;
 /// Maximum size of one text part in `bodyValues`, in octets. Longer parts are cut and marked as truncated.
 pub const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
-/// Maximum total size of the responses to a request, in octets. Calls that exceed it fail.
+/// Maximum total size of the responses to a request, in octets. A method call fails if its response would
+/// take the total over this limit.
 pub const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
 /// Timeout for each of three waits in a request: for memory from the node's budget, for other requests of the
 /// same account to finish, and for the next piece of the HTTP body.
 pub const JMAP_WAIT: Duration = Duration::from_secs(30);
-/// Time limit for a request, from its header to the start of the response. A search in the text of a large
-/// account can take a good part of that time.
+/// Time limit for running the method calls of a request, after the request has been read. A search in the
+/// text of a large account can take a good part of that time.
 pub const JMAP_REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Number of messages that one call reads from the store at the same time.
 pub const JMAP_PARALLEL_READS: usize = 16;
@@ -371,8 +375,8 @@ pub const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
 pub const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long changes are collected before a client is notified of them.
 pub const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
-/// Maximum number of mailboxes that one event stream watches. Changes of further mailboxes are reported after
-/// the check interval.
+/// Maximum number of mailboxes that one event stream watches. Changes in further mailboxes are found only by
+/// polling, every [`JMAP_PUSH_CHECK_INTERVAL`].
 pub const JMAP_WATCHED_MAILBOXES: usize = 100;
 /// Maximum number of push subscriptions of one account.
 pub const PUSH_SUBSCRIPTIONS: usize = 16;
@@ -431,16 +435,18 @@ pub const DESCRIPTORS_RESERVED: usize = 1_024;
 
 // --- Cleanup ---
 
-/// How often a node checks whether today's upkeep of mailboxes has begun.
+/// How often a node checks whether any node has begun today's upkeep of mailboxes. If none has, this node
+/// runs the upkeep.
 pub const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Number of accounts or domains that the upkeep reads in one batch.
 pub const UPKEEP_BATCH: usize = 100;
-/// Interval of the cleanup. A change of the directory starts the cleanup earlier.
+/// Interval of the cleanup, which removes the data of deleted accounts and expired records. A change in the
+/// directory of accounts starts the cleanup earlier.
 pub const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of deleted accounts that the cleanup processes in one batch.
 pub const CLEANUP_BATCH: usize = 100;
-/// How long a backup region keeps the body of a message after handing the message over. The delay lets any
-/// read of the body that is still in progress finish.
+/// How long a backup region keeps the body of a message after handing the message over to the primary region.
+/// The delay lets any read of the body that is still in progress finish.
 pub const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a backup region writes changes of the directory to the files of its replica.
 pub const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
@@ -449,7 +455,8 @@ pub const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
 /// Fixed part of the estimated time to promote a standby region. It covers the steps that do not depend on
 /// the amount of data: shutdown, election, and opening the stores.
 pub const PROMOTION_BASE_TIME: Duration = Duration::from_secs(20);
-/// If a standby's copies lag by this much, a drill reports a problem. The alerts use the same threshold.
+/// If a standby's copy of the metadata or of the bodies lags by this much, `sterna region drill` reports a
+/// problem. The alerts use the same threshold.
 pub const STANDBY_COPY_AGE_ALARM: Duration = Duration::from_secs(300);
 /// Interval at which a standby compares its copy of the metadata with the primary region.
 pub const STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -460,16 +467,16 @@ pub const HELD_ALARM_AGE: Duration = Duration::from_secs(60 * 60);
 pub const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
 /// Number of queued messages that are read in one batch when the queue is filtered.
 pub const ADMIN_QUEUE_BATCH: usize = 1000;
-/// Maximum batches of queued messages that are read for one page of a list. A page can therefore be empty
-/// although more pages follow.
+/// Maximum batches of queued messages that are read for one page of a list. If the filter matches none of
+/// these messages, the page is empty although more pages may follow.
 pub const ADMIN_QUEUE_BATCHES: usize = 20;
 /// Maximum length of the name at the start of a personal alias, in octets. The name and the random part
 /// together must fit into the local part of an address.
 pub const PERSONAL_ALIAS_NAME_OCTETS: usize = 32;
 /// Maximum lifetime of a personal alias that has an expiry date, in days.
 pub const PERSONAL_ALIAS_DAYS: u32 = 3650;
-/// Maximum records of the directory that are read for one page of a search. A page can therefore be empty
-/// although more pages follow.
+/// Maximum records of the directory that are read for one page of a search. If none of these records matches,
+/// the page is empty although more pages may follow.
 pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
 /// Number of accounts whose storage usage is read concurrently.
 pub const ADMIN_USAGE_PARALLEL: usize = 32;
@@ -479,10 +486,10 @@ pub const ADMIN_QUEUE_PARALLEL: usize = 32;
 pub const ADMIN_TRACE_ITEMS: usize = 1000;
 /// Longest value in the audit log, in octets. Longer values are shortened.
 pub const AUDIT_VALUE_OCTETS: usize = 1_000;
-/// One entry of the audit log has at most this many fields, and at most this many objects. The limit ensures
-/// that the entry fits into one stored value.
+/// One entry of the audit log lists at most this many changed fields, and at most this many affected objects.
+/// The limit ensures that the entry fits into one stored value.
 pub const AUDIT_VALUES: usize = 30;
-/// Interval for removing expired results of operations, and old entries of the message trace.
+/// Interval for removing expired results of idempotent operations, and old entries of the message trace.
 pub const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// How long the key of a deleted domain is kept. This is longer than a message from one of the domain's users
 /// can wait in the queue, so that such a message can still be delivered or bounced.
@@ -501,9 +508,10 @@ pub const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 // --- Cluster ---
 
-/// Maximum calls in flight per node and channel. On the watch channel, calls that wait for a change count
-/// too. Each call is an HTTP/2 stream that takes a few KiB. Further calls wait in order. A server rejects
-/// a caller that sends more than twice this number of calls, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
+/// Maximum calls in flight per node and channel. On the watch channel, this includes the calls that are
+/// waiting for a change. Each call is an HTTP/2 stream that takes a few KiB. Calls beyond the limit are
+/// queued in order. The receiving node rejects a call if the connection would then have more than twice this
+/// number of calls in flight, or more than twice [`CALLS_IN_FLIGHT_OCTETS`].
 pub const CALLS_IN_FLIGHT: usize = 4096;
 /// Maximum total size of the requests in flight, in octets: two calls of maximum size.
 pub const CALLS_IN_FLIGHT_OCTETS: usize = 64 << 20;
@@ -555,7 +563,7 @@ pub const JOIN_LEAVE: Duration = Duration::from_secs(1);
 pub const JOIN_REQUEST_OCTETS: usize = 8 * 1024;
 /// Maximum size of a join response, in octets: enough for the addresses and keys of a thousand nodes.
 pub const JOIN_OCTETS: usize = 512 * 1024;
-/// How often the leader compares the voters with `cluster.voters`.
+/// How often the leader compares the current Raft voters with the setting `cluster.voters`.
 pub const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for asking another node which cluster it belongs to.
 pub const FORMATION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -565,17 +573,17 @@ pub const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
 /// A node that has waited this long for a cluster logs a warning with the reason. It repeats the warning at
 /// the same interval.
 pub const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// While a cluster is forming, a temporary server answers the other nodes. When it closes, their requests get
-/// this much time to finish. The node's regular server then takes over the port.
+/// While a cluster is forming, a temporary server answers the other nodes. When that server shuts down,
+/// requests in progress get this much time to finish. The node's regular server then takes over the port.
 pub const FORMATION_GRACE: Duration = Duration::from_millis(500);
 /// How long two processes with the same node identity must both keep connecting before they count as
 /// duplicates. The connection of a stopped node stays open for up to [`PING_INTERVAL`] plus
-/// [`PING_TIMEOUT`], so this time must be longer.
+/// [`PING_TIMEOUT`], so this grace period must be longer than that sum.
 pub const DUPLICATE_GRACE: Duration = Duration::from_secs(10);
 /// How long a duplicate node identity is still reported after it was last seen. This is also the interval
 /// between log lines about the duplicate.
 pub const DUPLICATE_WARNING_TTL: Duration = Duration::from_secs(90);
-/// How long a node may be disconnected before the Raft groups are notified.
+/// How long another node may be disconnected before this node reports the loss to its own Raft groups.
 pub const DISCONNECT_GRACE: Duration = Duration::from_millis(150);
 /// Maximum concurrent join requests.
 pub const CONCURRENT_JOINS: usize = 8;
@@ -611,16 +619,16 @@ pub const ROSTER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub const ROSTER_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node raises the generation of its data. The generation is a counter that is stored both in the
 /// data folder and in the bucket, so that an old copy of the folder can be detected. Each increase takes two
-/// requests to the bucket. A copy taken from a running node is recognized as old once this time has passed,
-/// or once the node has stopped.
+/// requests to the bucket. If the folder of a running node is copied, the copy is recognized as old once this
+/// interval has passed, or once the node has stopped.
 pub const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
 /// Retry interval after startup, until the node has compared its generation with the generation that is
 /// stored in the bucket.
 pub const GENERATION_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping node waits for the bucket to store the generation of the node's data.
 pub const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
-/// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts of a node
-/// also raise its generation, but never by this much.
+/// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts can raise the
+/// generation in a node's folder above the one in the bucket, but never by this much.
 pub const SKIPPED_GENERATIONS: u64 = 1 << 32;
 /// How often a node checks whether commits complete, and whether its Raft groups can be read.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -635,8 +643,8 @@ pub const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
 ///
 /// [`COMMIT_TIMEOUT`]: sterna_storage::limits::COMMIT_TIMEOUT
 pub const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Port 25 closes after this much time without a successful commit. Until then senders get `451`, and most of
-/// them retry later at the same server.
+/// Port 25 closes after this much time without a successful commit. While the port is still open, senders get
+/// `451`, and most of them retry later at the same server instead of trying the next MX.
 pub const MX_SILENCE: Duration = Duration::from_secs(30);
 /// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
 pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -651,12 +659,12 @@ pub const GROUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a command that changed the directory waits until all nodes have applied the change.
 pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a node waits for a directory change that another node has asked about. After this time, the node
-/// answers that it has not applied the change yet. This is less than [`PROPAGATION_TIMEOUT`], so that the
-/// answer arrives before that timeout.
+/// When a node is asked whether it has applied a directory change, it waits up to this long for the change.
+/// If the change does not arrive, the node answers that it has not applied the change yet. The wait is
+/// shorter than [`PROPAGATION_TIMEOUT`], so that the answer arrives before the asking node times out.
 pub const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
-/// At most this many requests from other nodes can wait for a change at the same time. Each request takes a
-/// few hundred octets. Beyond this limit a node answers at once, without waiting for the change.
+/// At most this many requests from other nodes can wait for a directory change at the same time. Each request
+/// takes a few hundred octets. Beyond this limit a node answers at once, without waiting for the change.
 pub const PROPAGATION_POLLS: usize = 4096;
 /// Maximum nodes that can join with one join token.
 pub const TOKEN_USES: u32 = 100;

@@ -23,7 +23,8 @@ pub(crate) struct RestoredInstallation {
 
 /// Restores a backup into the installation that `config` names. Uses the latest backup that is not newer than
 /// `at`. The installation must be empty, apart from its cluster key. The original installation may have
-/// assigned more ids after the backup. To avoid reusing them, the server skips these ids at its next start.
+/// assigned more ids after the backup was made. To avoid reusing them, the restored server skips these ids at
+/// its next start.
 pub(crate) async fn restore_all(
     config: &Config,
     at: Option<Timestamp>,

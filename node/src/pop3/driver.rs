@@ -133,7 +133,8 @@ impl Driver {
                 }
                 self.flush_if_full().await?;
                 self.command_done();
-                // Reading pipelined input never suspends this task, so yield to other tasks here.
+                // Pipelined commands are already in the buffer, so reading them never suspends this task.
+                // Yield to other tasks here.
                 tokio::task::consume_budget().await;
             }
             self.flush().await?;
@@ -178,9 +179,9 @@ impl Driver {
         }
     }
 
-    /// Waits for input without holding a buffer; returns whether the session continues. At the deadline the
-    /// session ends without a reply (RFC 1939 §3). The deadline applies even if input is ready to be read, so
-    /// a client cannot avoid the login timeout by sending commands without pause.
+    /// Waits for input, and returns whether the session continues. No buffer is held during the wait. At the
+    /// deadline the session ends without a reply (RFC 1939 §3). The deadline applies even if input is ready
+    /// to be read, so a client cannot avoid the login timeout by sending commands without pause.
     async fn receive(&mut self) -> io::Result<bool> {
         if Instant::now() >= self.deadline {
             return Err(io::ErrorKind::TimedOut.into());

@@ -51,8 +51,8 @@ impl MaildropLocks {
         if !self.0.held.lock().insert(account) {
             return Ok(None);
         }
-        // The guard is created before the commit, because the commit may take effect even if it returns an
-        // error or is cancelled.
+        // `lock_maildrop` may store the lock even if it returns an error or is cancelled. The guard is
+        // therefore created first, so that dropping it releases the lock in these cases too.
         let mut lock = MaildropLock(Some(LocalLock { locks: Arc::clone(&self.0), account, is_stored: true }));
         match self.0.store.lock_maildrop(account, self.0.holder).await {
             Ok(true) => Ok(Some(lock)),
@@ -95,7 +95,7 @@ impl Drop for MaildropLock {
             };
             tokio::select! {
                 () = retries => {}
-                // The shutdown deletes the heartbeat, which releases all locks of this process.
+                // At shutdown this process deletes its heartbeat. That releases all its locks in the store.
                 () = drain.started() => {}
             }
         });

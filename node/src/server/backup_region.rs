@@ -110,8 +110,9 @@ impl BackupRegion {
         Ok(())
     }
 
-    /// Like [`Self::start`], for a node's first start in a backup region. First makes this node a learner of
-    /// the directory's Raft group, which requires the primary region to be available.
+    /// Like [`Self::start`], for a node's first start in a backup region. Before it starts the backup MX, it
+    /// makes this node a learner of the directory's Raft group. That step requires the primary region to be
+    /// available.
     pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         while parts.cluster.is_backup() {
             if let Err(error) = parts.cluster.replicate_directory().await {
@@ -151,7 +152,7 @@ impl BackupRegion {
         OpenedEarly { mx: self.mx.clone(), api: self.api.clone() }
     }
 
-    /// Returns the connections of the listeners that this backup region has opened, by role.
+    /// Returns the role and the connection limits of each listener that this backup region has opened.
     pub(super) fn connections(&self) -> Vec<(&'static str, ConnectionLimits)> {
         self.connections.clone()
     }
@@ -177,7 +178,8 @@ pub(super) async fn open_store(
     let settings = BodyStoreConfig {
         single_node: true,
         part_octets: limits::FOLDER_UPLOAD_PART_OCTETS,
-        // A short delay is enough, because no new read of a body starts after the hand-over.
+        // A short deletion delay is enough, because no new read of a body starts after its message was handed
+        // over to the primary region.
         deletion_delay: limits::HELD_BODY_DELETION_DELAY,
         ..BodyStoreConfig::default()
     };

@@ -7,8 +7,8 @@ use super::rule::Rule;
 use crate::imap::codec::mailbox_name::{NameEncoding, decode};
 
 /// The first level in the names of all imported public folders. Nesting them under this level keeps them
-/// from being treated as special folders. At the top level, mail in a public Trash would expire, and a right
-/// on a public INBOX would allow a user to send as the mailbox.
+/// from being treated as special folders. At the top level, mail in a public Trash would expire, and an ACL
+/// right on a public INBOX would allow a user to send from the address of the shared mailbox.
 pub(super) const PUBLIC_LEVEL: &str = "Public";
 
 /// Decodes the name of a folder. A name that is not valid modified UTF-7 is returned unchanged.

@@ -1,6 +1,6 @@
-//! Translates the permissions of a public folder into an access control list. In hMailServer only one
-//! permission applies to a user. The order of precedence is: the user's own permission, the permission of the
-//! user's first group, the permission for anyone on the server.
+//! Translates the permissions of a public folder into an access control list. In hMailServer the permissions
+//! of a folder do not add up: only one of them applies to each user. The order of precedence is: the user's
+//! own permission, the permission of the user's first group, the permission for anyone on the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,8 +53,8 @@ pub(crate) fn public_rights(
         }
     }
     entries.retain(|_, rights| !rights.is_empty());
-    // In Sterna `anyone` covers only the owner's domain, so accounts of other domains need entries of their
-    // own.
+    // In Sterna `anyone` covers only the domain of the mailbox's owner, so accounts of other domains need
+    // entries of their own.
     let others: Vec<&String> = accounts
         .iter()
         .filter(|one| !anyone.is_empty() && !is_in_domain(one) && !named.contains_key(*one))

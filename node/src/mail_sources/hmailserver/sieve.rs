@@ -1,6 +1,6 @@
 //! Translates the rules of an account into a Sieve script. hMailServer decides where a message goes only
-//! after the last rule has run. The translated rules therefore only set variables. At its end, the script
-//! stores or discards the message.
+//! after the last rule has run. A translated rule that moves or deletes mail therefore only sets a variable.
+//! At its end, the script stores or discards the message according to these variables.
 
 use sterna_gateway::sieve::Script;
 
@@ -91,8 +91,8 @@ fn translate_rule(rule: &Rule, folders: &Folders<'_>, may_have_stopped: bool) ->
         }
     }
     text += "}\n";
-    // Parsing the script detects invalid field names, and regular expressions that only Boost supports. Boost
-    // is the library that hMailServer uses.
+    // Parsing the script detects invalid header field names. It also detects regular expressions that work
+    // only in Boost, the regex library that hMailServer uses.
     match Script::parse(&[BEGINNING, &text].concat()) {
         Ok(_) => Ok(text),
         Err(error) => Err(error.reason),
@@ -149,8 +149,9 @@ fn text_test(header: Option<&str>, comparison: Comparison, value: &str) -> Resul
 }
 
 /// Returns a test that compares the number in a field, such as a spam score. hMailServer treats text that is
-/// not a number as 0. `i;ascii-numeric` treats such text and negative numbers as infinite, and ignores
-/// fractions (RFC 4790 §9.1.1). The test uses regular expressions to handle these cases.
+/// not a number as 0. Sieve's comparator `i;ascii-numeric` treats such text and negative numbers as infinite,
+/// and ignores fractions (RFC 4790 §9.1.1). The test adds regular expressions to get hMailServer's result in
+/// these cases.
 fn number_test(header: &str, comparison: Comparison, number: u32) -> String {
     let name = string(header);
     let matches = |pattern: &str| format!("header :index 1 :regex {name} \"{pattern}\"");
@@ -200,7 +201,7 @@ fn commands(action: &Action, folders: &Folders<'_>) -> Result<Vec<String>, Strin
 }
 
 impl Folders<'_> {
-    /// Returns the commands that make a folder the destination.
+    /// Returns the Sieve commands that select the folder at `path` as the message's destination.
     fn select(&self, path: &str) -> Result<Vec<String>, String> {
         let path = decode_name(path.to_owned());
         let mut levels: Vec<String> =

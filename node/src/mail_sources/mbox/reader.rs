@@ -91,8 +91,9 @@ impl<R: Read + Seek> Reader<R> {
         self.pending.push(line);
     }
 
-    /// Whether a line begins the next message, as opposed to text such as `From now on …`. Thunderbird writes
-    /// a separator that is only `From `, and some programs write no empty line before the separator.
+    /// Whether a line begins the next message, as opposed to text such as `From now on …`. A separator
+    /// normally has a date and follows an empty line. But Thunderbird writes a bare `From `, and some
+    /// programs omit the empty line. So one of the two signs is enough if the next line is a header field.
     fn is_separator(&mut self, line: &[u8], after_empty: bool) -> io::Result<bool> {
         if !line.starts_with(b"From ") {
             return Ok(false);
@@ -107,9 +108,10 @@ impl<R: Read + Seek> Reader<R> {
         Ok(is_field && (is_dated || after_empty))
     }
 
-    /// Reads the body by its Content-Length field. The field is trusted only if the next message or the end
-    /// of the file follows at that length. Otherwise this method reads nothing and returns `false`. In a body
-    /// with a correct Content-Length, `From ` lines are not quoted.
+    /// Reads as many octets of body as the Content-Length field states. The field is trusted only if the next
+    /// message or the end of the file follows those octets. Otherwise this method reads nothing and returns
+    /// `false`. A body with a correct Content-Length is taken unchanged, because its `From ` lines were not
+    /// quoted.
     fn read_by_length(&mut self, message: &mut RawMessage) -> io::Result<bool> {
         let Some(length) = content_length(&message.text).filter(|length| *length <= self.limit_octets) else {
             return Ok(false);
