@@ -1,4 +1,4 @@
-//! Runs the transcripts in `tests/transcripts/pop3` against the session alone.
+//! Runs the transcripts in `tests/transcripts/pop3` against `Session` alone, without a socket or a store.
 //!
 //! Lines of a transcript:
 //! - `#` begins a comment.

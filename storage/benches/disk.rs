@@ -27,7 +27,7 @@ const ACCOUNTS: u64 = 64;
 fn written() -> BTreeMap<String, u64> {
     let mut sums = BTreeMap::new();
     for task in std::fs::read_dir("/proc/self/task").unwrap().flatten() {
-        // A thread may end meanwhile.
+        // A thread may end while this loop runs, so a failed read counts as an empty file.
         let read = |name: &str| std::fs::read_to_string(task.path().join(name)).unwrap_or_default();
         let octets = read("io").lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
         *sums.entry(read("comm").trim().to_owned()).or_default() += octets.unwrap_or(0);

@@ -159,7 +159,7 @@ async fn memory(house: &House, millions: usize) {
     timed("deliver, one at a time", 200, house.deliver(1, 1, 200)).await;
     timed("list the mailboxes", MAILBOXES as usize, house.store.mailboxes(ACCOUNT)).await.unwrap();
     house.store.run_due_tasks(Timestamp::now()).await.unwrap();
-    // Wait until old versions of the tree have expired.
+    // Wait until old versions of the engine's key-value tree have expired.
     tokio::time::sleep(Duration::from_secs(20)).await;
     println!("idle: {} MB", resident_megabytes());
 }

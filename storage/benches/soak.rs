@@ -1,8 +1,9 @@
-//! Commit latencies during minutes of flushing and compaction: `cargo bench -p sterna-storage --bench soak --
-//! [minutes] [commits a second] [folder]`.
+//! Measures commit latencies over minutes of flushing and compaction:
+//! `cargo bench -p sterna-storage --bench soak -- [minutes] [commits a second] [folder]`.
 //!
-//! Commits transactions of 12 puts of 150 octets over two million keys in random order, at the given rate or
-//! as fast as the machine allows, and reads a range of 1,000 keys now and then. Prints a line each minute.
+//! Each transaction puts 12 values of 150 octets, at keys chosen randomly from two million. Transactions are
+//! committed at the given rate, or more slowly if the machine cannot keep up. A range of 1,000 keys is read
+//! now and then. Prints a line each minute.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]

@@ -1,9 +1,9 @@
 //! Measures commit latencies after the store is opened with many staged bodies:
 //! `cargo bench -p sterna-storage --bench staged -- [gigabytes] [folder]`.
 //!
-//! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. Each
-//! body stays in the log. One minute after the store is opened, the engine begins to scan all log files for
-//! live values. Prints a line every ten seconds.
+//! Bodies and log files have a tenth of their usual size, so that a tenth of the disk space suffices. No body
+//! is packed, so each one stays in the engine's log. One minute after the store is opened, the engine begins
+//! to scan all log files for live values. Prints a line every ten seconds.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its numbers")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic on any error")]

@@ -58,7 +58,7 @@ struct NodeStart<'c> {
 }
 
 /// Signals from the operator. The handlers are installed before the stores open, because opening may take a
-/// long time, and PID 1 of a container ignores any signal for which it has no handler.
+/// long time. Without handlers, a server that is PID 1 of a container would ignore signals during that time.
 struct Signals {
     end: ShutdownSignals,
     hangup: Signal,
@@ -114,8 +114,8 @@ impl Node {
     }
 
     /// Serves until SIGTERM or SIGINT, then shuts down in order: readiness becomes false, listeners close
-    /// after the configured delay, sessions finish their current command, background tasks stop, leadership is
-    /// transferred, and the stores close. SIGHUP reloads the certificates.
+    /// after the configured delay, sessions finish their current command, background tasks stop, Raft
+    /// leadership is transferred, and the stores close. SIGHUP reloads the certificates.
     pub async fn run(mut self) -> anyhow::Result<()> {
         let cluster = self.runtime.cluster.clone();
         let mut broken = std::pin::pin!(restart_required(cluster.as_ref()));

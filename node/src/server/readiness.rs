@@ -1,6 +1,7 @@
 //! Readiness: whether the node accepts clients, and if not, why. Readiness depends on the phase of the
-//! process, the node's state in its cluster, and the time since the database last answered a commit. Commits
-//! are checked because reads can succeed even when nothing can be written.
+//! process, the node's state in its cluster, and the time since the database last answered a commit. A commit
+//! counts as answered if it succeeds or fails with `DiskFull`. Commits are checked because reads can succeed
+//! even when nothing can be written.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -118,7 +119,8 @@ impl Readiness {
         let mut was_ready = true;
         loop {
             if commits.since_answer() >= limits::COMMIT_PROBE_DELAY {
-                // The result is ignored here, because the database records it like that of any other commit.
+                // The result is ignored here, because the database records the outcome of every commit,
+                // including this probe, in `commits`.
                 let _ = tokio::time::timeout(limits::COMMIT_PROBE_TIMEOUT, database.probe_commit()).await;
             }
             let silence = commits.since_success().max(self.inner.cluster.lock().disk_silence);

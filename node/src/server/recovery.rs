@@ -1,6 +1,6 @@
 //! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
-//! are served, the stores skip all ids that may have been used by the lost commits. Accounts that have lost
-//! their mailboxes also get new mailboxes at that point (invariant I2 in docs/architecture.md,
+//! are served, the stores skip all ids that may have been used by the lost commits. In the same step,
+//! accounts that have lost their mailboxes get new ones (invariant I2 in docs/architecture.md,
 //! `docs/decisions/0015`).
 
 use anyhow::bail;
@@ -25,8 +25,8 @@ pub(crate) async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     Ok(noted?)
 }
 
-/// Skips lost ids and repairs accounts. Does nothing if no loss was recorded. If the work is interrupted, it
-/// continues at the next start.
+/// Skips the ids that lost commits may have used, and repairs accounts. Does nothing if no loss was recorded.
+/// If the work is interrupted, it continues at the next start.
 pub(crate) async fn skip_lost_ids(stores: &Stores) -> Result<()> {
     stores.directory.skip_lost_ids().await?;
     if !stores.mail.has_lost_ids().await? {

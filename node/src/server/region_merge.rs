@@ -33,9 +33,11 @@ struct Inner {
 /// The mail that a merge has added, or that it would add in a dry run.
 #[derive(Default)]
 pub(crate) struct MergeReport {
-    /// Each mailbox that received messages in the former primary region, with the address of its account.
+    /// Each mailbox with messages that only the former primary region received, and the address of the
+    /// mailbox's account.
     pub(crate) mailboxes: Vec<(Address, MergedMailbox)>,
-    /// Accounts that do not exist here, each with its number of messages. These messages are not merged.
+    /// Accounts that do not exist in this installation, each with the number of messages that only the former
+    /// primary region received. These messages are not merged.
     pub(crate) missing: Vec<(Address, u64)>,
     pub(crate) queue: MergedQueue,
 }
@@ -104,7 +106,7 @@ impl RegionMerge {
         report: &mut MergeReport,
     ) -> Result<()> {
         let received = match merge.count(old.id).await {
-            // The account was being created or deleted when the node stopped.
+            // The account was being created or deleted when the node of the former primary region stopped.
             Err(Error::NotFound(_)) => 0,
             received => received?,
         };

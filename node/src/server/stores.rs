@@ -57,9 +57,10 @@ impl Stores {
         let settings = QueueConfig { single_node: is_alone, ..QueueConfig::default() };
         let queue =
             Queue::open(database.clone(), bodies.clone(), settings).await.context("opening the queue")?;
-        // Check for a migration again, now that the queue has registered this process. A migration that
-        // looked for running servers before the registration has missed this one. But such a migration has
-        // already recorded its state in the database, so this check detects it.
+        // Check for a migration again, now that the queue has registered this process. If a migration looked
+        // for running servers before that registration, it did not see this server. But a migration records
+        // its state in the same transaction in which it last looks for servers, so this check detects the
+        // migration.
         refuse_to_serve(&database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);
@@ -74,7 +75,7 @@ impl Stores {
         })
     }
 
-    /// Returns the stores to which held mail is handed over.
+    /// Returns the stores to which a backup MX hands over the mail that it holds.
     pub(super) fn for_hand_over(&self) -> PrimaryStores {
         let Self { mail_db: database, bodies, queue, mail, directory, .. } = self.clone();
         PrimaryStores { database, bodies, queue, mail, directory }

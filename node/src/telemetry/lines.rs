@@ -39,8 +39,8 @@ fn subscriber(
     spans: Option<&SpanExport>,
 ) -> Dispatch {
     let layers = tracing_subscriber::registry().with(lines.with_filter(asked_each_time(filter)));
-    // An absent layer must not be added as `None`. It would count as a layer without a filter, and every span
-    // would be created although nothing uses it.
+    // Do not add the export layer as an `Option`. `None` would count as a layer without a filter, so every
+    // span would be created, even a span that nothing uses.
     match spans {
         Some(spans) => layers.with(spans.layer()).into(),
         None => layers.into(),
@@ -48,8 +48,8 @@ fn subscriber(
 }
 
 /// Makes the subscriber consult the filter again for each enabled log line. A layer's filter caches its last
-/// answer per thread. A library that only asks whether a level is enabled can leave a negative answer in that
-/// cache. Without this wrapper, that answer would suppress the next line.
+/// answer per thread. If a library asks whether a level is enabled and then logs nothing, a negative answer
+/// can remain in that cache. Without this wrapper, the stale answer would suppress the next log line.
 fn asked_each_time(filter: EnvFilter) -> impl Filter<Registry> {
     filter.and(dynamic_filter_fn(|_, _| true).with_max_level_hint(LevelFilter::TRACE))
 }
@@ -70,8 +70,8 @@ mod tests {
     fn query_for_disabled_level_loses_no_line() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         let lines = fmt::layer().with_writer(file.reopen().expect("writable"));
-        // With a directive for a span, queries such as `enabled!` reach the filter, just as queries from the
-        // `log` crate do.
+        // The span directive `[absent]=debug` makes queries such as `enabled!` reach the filter, just as
+        // queries from the `log` crate do.
         let filter = asked_each_time(filter("info,[absent]=debug").expect("valid"));
         assert_eq!(filter.max_level_hint(), Some(LevelFilter::DEBUG));
         tracing::subscriber::with_default(

@@ -9,13 +9,13 @@
 //! - `C2:` and `S2:` use a second connection, and `C3:` and `S3:` use a third.
 //! - `S: <close>` expects the end of the connection. At `S: <TLS>` the client does a TLS handshake.
 //!
-//! Each connection first reads the greeting and logs in, unless the transcript has a line `@raw`.
-//! `@untrusted` connects from a network that is not trusted, `@rev2` enables IMAP4rev2.
-//! `@message MAILBOX FLAGS` stores the `M:` lines that follow as one message with the internal date
-//! 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, and `@limit` sets the APPEND limit.
-//! `@notice` sets the seconds between two `* OK Still here` lines during IDLE. `@user 2 bob` logs the second
-//! connection in as bob@example.org instead of ann. Messages that are stored before the first connection are
-//! not `\Recent`, unless there is a line `@recent`.
+//! Each connection first reads the greeting and logs in as ann@example.org, unless the transcript has a line
+//! `@raw`. With `@untrusted` the client connects from a network that is not trusted. `@rev2` enables
+//! IMAP4rev2. `@message MAILBOX FLAGS` stores one message, which consists of the `M:` lines after it and has
+//! the internal date 2026-01-02 03:04:05 UTC. `@quota` sets the account's quota in octets, and `@limit` sets
+//! the APPEND limit. `@notice` sets the seconds between two `* OK Still here` lines during IDLE.
+//! `@user 2 bob` logs the second connection in as bob@example.org instead of ann. Messages that are stored
+//! before the first connection are not `\Recent`, unless there is a line `@recent`.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,8 +1,8 @@
 //! Loads FoundationDB's client library at run time, so that neither building nor running Sterna requires it.
 //!
-//! The `foundationdb` crate is linked against C functions. This crate defines them and forwards each call to
-//! the function of the same name in the library that [`start`] loaded. A process that never calls [`start`]
-//! loads nothing and runs no extra thread.
+//! The `foundationdb` crate expects to be linked against the library's C functions. This crate defines
+//! functions with the same names. Each one forwards the call to its counterpart in the library that [`start`]
+//! loaded. A process that never calls [`start`] loads nothing and runs no extra thread.
 
 mod ffi;
 mod network;

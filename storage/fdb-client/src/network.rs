@@ -126,13 +126,13 @@ pub fn stop() {
 
 /// Registers an exit handler that stops the network before the library's own handlers run. It is meant for
 /// processes that do not call [`stop`]. Call this function only after the FoundationDB cluster has answered a
-/// request. Until then the library keeps registering handlers of its own, and handlers run in reverse order
-/// of registration.
+/// request. Until then the library keeps registering exit handlers of its own. Handlers run in reverse order
+/// of registration, so this handler must be registered last.
 pub fn stop_before_exit_functions_of_library() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {
-        // SAFETY: `stop_at_exit` does not unwind. If this registration fails, the one from `boot` still
-        // applies.
+        // SAFETY: `stop_at_exit` does not unwind. If this registration fails, the handler that `boot`
+        // registered still runs.
         let _ = unsafe { atexit(stop_at_exit) };
     });
 }

@@ -11,14 +11,14 @@ use crate::Result;
 use crate::bodies::objects::ObjectName;
 use crate::limits::BACKUP_CONCURRENCY;
 
-/// The pieces and objects that the remaining backups need.
+/// The pieces of metadata and the body objects that the remaining backups need.
 #[derive(Default)]
 struct Needed {
     blobs: HashSet<BlobId>,
     objects: HashSet<ObjectName>,
 }
 
-/// Deletes the backups that the retention rule `keep` does not cover. Then deletes the objects that were
+/// Deletes the backups that the retention rule `keep` does not retain. Then deletes the objects that were
 /// needed only by deleted or unfinished backups. Must not run while a backup is being made. If a remaining
 /// backup cannot be read, nothing that it may need is deleted.
 pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {

@@ -1,8 +1,8 @@
 //! Backs up a running installation to another bucket or folder, and restores from such backups.
 //!
 //! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
-//! metadata is cut into pieces that are named by a hash of their content, so that each backup writes only the
-//! pieces that have changed. Objects are immutable and copied once.
+//! metadata is cut into pieces. Each piece is named by a hash of its content, so that a backup writes only
+//! the pieces that have changed. Body objects are immutable, so each is copied only once.
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
 //! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with

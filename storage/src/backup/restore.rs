@@ -33,8 +33,8 @@ pub struct RestoreWish {
     pub folder: Option<MailboxName>,
     /// If set, only the messages that this filter accepts are restored.
     pub filter: Option<HeaderFilter>,
-    /// If set, the messages go into mailboxes below this mailbox. All messages are then restored, not only
-    /// the missing ones.
+    /// If set, the messages go into mailboxes below this mailbox. A message is then restored even if the
+    /// account still has it in another mailbox.
     pub into: Option<MailboxName>,
 }
 
@@ -202,9 +202,9 @@ impl AccountRestore<'_> {
         }
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
-            // Creation can fail because the domain now allows fewer personal aliases. The alias is then
-            // skipped. An alias that has expired is created anyway, and the cleanup deletes it within a
-            // minute.
+            // Creating the alias can fail, for example because the domain's limit for personal aliases was
+            // lowered after the backup. The alias is then skipped. An alias that has expired is created
+            // anyway, and the cleanup deletes it within a minute.
             match self.directory.create_personal_alias(account.id, alias).await {
                 Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
                 created => created?,
@@ -247,8 +247,8 @@ impl RestoreWish {
 }
 
 impl Messages<'_> {
-    /// Compares the messages by body id. Returns the backup's messages that have no match, and the current
-    /// messages that may still match one of them by text.
+    /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
+    /// unmatched current messages, which may have the same text as an unmatched message of the backup.
     async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
         let is_apart = self.wish.into.is_some();
         let mut here = Vec::new();
@@ -423,7 +423,8 @@ impl Messages<'_> {
             }
             let restored = messages.len() as u64;
             match self.restore.mail.append(self.account, mailbox, messages, Quota::default()).await {
-                // A shared body was deleted meanwhile. Retry with bodies that are copied from the backup.
+                // A message was to share a body of the installation, but that body was deleted before the
+                // append. Retry with bodies that are copied from the backup.
                 Err(Error::Invalid(_)) if may_share => may_share = false,
                 appended => {
                     appended?;
@@ -443,8 +444,8 @@ impl Messages<'_> {
         Some(BodyRef { id, size: body.len() })
     }
 
-    /// Reads a message from the backup. If the installation still has its body, the restored message shares
-    /// that body.
+    /// Reads a message from the backup. If `may_share` is set and the installation still has the message's
+    /// body, the restored message refers to that body instead of a new copy.
     async fn message(&self, record: &MessageMetadata, may_share: bool) -> Result<NewMessage> {
         let BackupContents { mail, bodies, .. } = self.restore.backup;
         let shared = if may_share { self.present_body(record.body).await } else { None };
