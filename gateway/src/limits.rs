@@ -14,30 +14,30 @@ pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
-/// When a port is at its connection limit, each new client evicts an idle connection. Finding one means
-/// searching all connections, so each search keeps candidates for further evictions. The number of these
-/// candidates is the number of open connections divided by this value.
+/// When a port is at its connection limit, each new client evicts an idle connection. Finding an idle
+/// connection takes a search through all connections, so each search also keeps candidates for later
+/// evictions. Their number is the number of open connections divided by this value.
 pub const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
 pub const ACCOUNT_CONNECTIONS: usize = 100;
-/// Part of each source's connection limit is held in reserve: the limit divided by this value. An account
-/// that exceeds [`ACCOUNT_CONNECTIONS`] cannot use the reserve, so other accounts at that source can still
-/// connect.
+/// Part of each source's connection limit is held in reserve. The size of the reserve is the limit divided by
+/// this value. An account that exceeds [`ACCOUNT_CONNECTIONS`] cannot use the reserve, so other accounts at
+/// that source can still connect.
 pub const SOURCE_RESERVE_SHARE: usize = 5;
 /// Maximum length of a PROXY header, in octets. The addresses take 52 at most, and load balancers add a few
 /// hundred.
 pub const PROXY_HEADER_OCTETS: usize = 4096;
-/// Timeout for a PROXY header. Load balancers send the header as soon as they have connected, so this time
-/// allows for two lost packets.
+/// Timeout for a PROXY header. Load balancers send the header as soon as they have connected, so the timeout
+/// only has to allow for two lost packets.
 pub const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of connections that wait for their PROXY header, across all listeners. Each needs a buffer
 /// of [`PROXY_HEADER_OCTETS`].
 pub const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 pub const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// A warning is logged if this many clients, counted from the first to connect, all have the same private
-/// address. In that case a proxy or NAT probably hides their real addresses.
+/// A warning is logged if the first `HIDDEN_CLIENTS` clients that connect all have the same private address.
+/// In that case a proxy or NAT probably hides their real addresses.
 pub const HIDDEN_CLIENTS: usize = 100;
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.
@@ -64,8 +64,8 @@ pub const MIME_PARAMETERS: usize = 100;
 /// Maximum size of the encoded summary stored beside a message, in octets; a larger summary is computed from
 /// the body when needed.
 pub const SUMMARY_OCTETS: usize = 64 * 1024;
-/// Maximum number of references to other messages that a summary keeps. If a list is longer, the summary
-/// keeps the first reference and the end of the list.
+/// Maximum number of references to other messages that a summary keeps. If a message has more, the summary
+/// keeps the first reference and fills the remaining places with the last ones.
 pub const REFERENCES: usize = 40;
 /// Maximum length of a message identifier that a summary keeps, in octets: RFC 5322 §2.1.1 limits a line to
 /// 998.
@@ -80,7 +80,7 @@ pub const PREVIEW_HTML_OCTETS: usize = 64 * 1024;
 /// Octets of a message that a search decodes before it yields to other tasks.
 pub const SEARCH_PIECE_OCTETS: usize = 16 * 1024;
 /// Maximum length of a message's text in the search index, in octets. Messages with more text are searched
-/// directly.
+/// without the index.
 pub const INDEXED_TEXT_OCTETS: usize = 1 << 20;
 /// Maximum size of an attachment from which text is extracted for the search index, in octets. Applies to
 /// PDF, office documents and RTF.
@@ -95,8 +95,8 @@ pub const DOCUMENT_MEMORY_OCTETS: u64 = 256 << 20;
 pub const DOCUMENT_CPU: Duration = Duration::from_secs(10);
 /// Maximum number of octets that are unpacked from an office document.
 pub const DOCUMENT_UNPACKED_OCTETS: u64 = 200 << 20;
-/// Timeout for reading all documents of a message. It allows for a machine that is busy with more urgent
-/// work.
+/// Timeout for reading all documents of a message. It is long enough even if the machine is busy with more
+/// urgent work.
 pub const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of messages that the indexer reads before it pauses.
 pub const INDEXER_BATCH_MESSAGES: usize = 64;
@@ -112,8 +112,9 @@ pub const SASL_RESPONSE_OCTETS: usize = 8192;
 pub const PASSWORD_OCTETS: usize = 1024;
 /// Maximum login name length, in octets: the longest address.
 pub const LOGIN_OCTETS: usize = 320;
-/// Maximum number of password checks that wait for a thread. If more arrive, the last one in the queue fails
-/// with a temporary error. At about 20 ms per check and core, a check waits a few seconds at most.
+/// Maximum number of password checks that wait for a thread, for each of the two priorities. If more arrive,
+/// the last check in the queue fails with a temporary error. At about 20 ms per check and core, a check waits
+/// a few seconds at most.
 pub const PASSWORD_CHECKS_WAITING: usize = 256;
 /// Maximum memory that a stored hash may require, in KiB, so that an imported hash cannot exhaust the
 /// machine.
@@ -133,7 +134,7 @@ pub const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// as long as the check took, but at least [`SCRAM_CHECK_INTERVAL`].
 pub const SCRAM_CHECK_SHARE: u32 = 50;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
-/// for example without a quorum, the login continues after this time.
+/// for example without a quorum, the login stops waiting after this time and proceeds.
 pub const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of concurrent connections to an LDAP directory. Only logins that are not cached need a
 /// connection.
@@ -165,8 +166,8 @@ pub const LOGIN_CACHE_ENTRIES: u64 = 100_000;
 /// Lifetime of a cached login. The cache avoids hashing the password each time for clients that reconnect
 /// every few minutes.
 pub const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
-/// Within this interval, a node does not record a repeated login again. A login is a repetition if it has the
-/// same account, protocol, address and credential.
+/// A node records identical logins only once within this interval. Logins are identical if they have the same
+/// account, protocol, IP address and credential.
 pub const LOGIN_RECORD_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// Maximum number of logins that a node remembers in order to detect repetitions. Each takes about 64 octets.
 /// When the limit is reached, the node forgets them all.
@@ -180,10 +181,11 @@ pub const LOGIN_LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
 pub const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
 /// Number of accounts for which logins are stored in one transaction.
 pub const LOGIN_BATCH_ACCOUNTS: usize = 200;
-/// Number of wrong passwords for one login from one source, after which that login is locked for that source.
+/// Number of wrong passwords for one login name from one source, after which that name is locked for that
+/// source.
 pub const LOGIN_FAILURES: usize = 5;
-/// Replaces [`LOGIN_FAILURES`] for a source from which the login has succeeded before. This higher limit
-/// keeps a user's typing errors from locking out that user's other devices behind the same address.
+/// Replaces [`LOGIN_FAILURES`] for a source from which the user has logged in before. This higher limit keeps
+/// a user's typing errors from locking out that user's other devices behind the same address.
 pub const LOGIN_FAILURES_KNOWN_SOURCE: usize = 20;
 /// Number of failed logins from one source, across all login names, after which the source is locked. This
 /// stops password spraying.
@@ -192,8 +194,9 @@ pub const SOURCE_FAILURES: usize = 50;
 pub const LOGIN_LOCK: Duration = Duration::from_secs(15 * 60);
 /// How long a source counts as known after a successful login.
 pub const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// How long the password checks of a source have a lower priority after its last unsuccessful login. It is
-/// longer than [`LOGIN_LOCK`] in order to cover attacks in which each source tries only rarely.
+/// After an unsuccessful login from a source, password checks for that source have a lower priority for this
+/// long. The time is longer than [`LOGIN_LOCK`] in order to cover attacks in which each source tries only
+/// rarely.
 pub const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
 /// How long a node keeps a password hint: 16 bits of a keyed hash of an account's last correct password
 /// (`docs/decisions/0023`).
@@ -201,11 +204,11 @@ pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 6
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.
 pub const PASSWORD_HINTS: usize = 200_000;
-/// A password that matches the account's stored hint is checked with a higher priority, but only while its
-/// source has fewer than this many unsuccessful attempts.
+/// A password that matches the account's stored hint is checked with a higher priority, but only while fewer
+/// than this many attempts from the client's source have been unsuccessful.
 pub const STORED_HINT_FAILURES: usize = 5;
-/// Timeout for reading an account's stored logins while password checks are queued. After a timeout the
-/// source is treated as unknown.
+/// Timeout for reading an account's login history. While password checks are queued, the history is read to
+/// find out whether the client's source is known. After a timeout the source is treated as unknown.
 pub const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Maximum number of (login, source) pairs for which failures are kept in memory. Beyond this limit the
 /// oldest pair is evicted. An attack with 500,000 different pairs per hour needs 125,000 entries, since each
@@ -242,10 +245,11 @@ pub const LOGIN_LINE_OCTETS: usize = 12_288;
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Timeout for the next block of message data: RFC 5321 §4.5.3.2.5 allows clients three minutes.
 pub const MESSAGE_BLOCK_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// A message times out once its transfer is this far behind the minimum rate,
+/// A message times out once its transfer lags this much time behind a transfer at the minimum rate,
 /// [`MESSAGE_RATE_OCTETS_PER_SECOND`].
 pub const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Minimum transfer rate of a message over the last [`MESSAGE_TIMEOUT`], in octets per second.
+/// Minimum transfer rate of a message, in octets per second. A transfer may lag behind this rate by up to
+/// [`MESSAGE_TIMEOUT`].
 pub const MESSAGE_RATE_OCTETS_PER_SECOND: u64 = 1024;
 /// Number of syntax and sequence errors after which a client's connection is closed. A correct client makes
 /// no such errors.
@@ -255,9 +259,10 @@ pub const CONNECTION_LOGIN_FAILURES: u32 = 3;
 /// A connection is closed after this many recipients were rejected with 5xx, because the client is evidently
 /// guessing addresses.
 pub const REFUSED_RECIPIENTS: u32 = 100;
-/// A connection is closed after this many recipients were deferred with 4xx. Each complete message resets
-/// the count. RFC 5321 §4.5.3.1.10 requires `452` for each recipient over a transaction's limit. A client
-/// that sends the deferred recipients in further transactions stays far below this number.
+/// A connection is closed after this many recipients were deferred with 4xx. Each complete message resets the
+/// count. The number is high because correct clients get deferrals too: RFC 5321 §4.5.3.1.10 requires `452`
+/// for each recipient over a transaction's limit. A client that sends those recipients in further
+/// transactions stays far below this number.
 pub const DEFERRED_RECIPIENTS: u32 = 10_000;
 /// Maximum total length of a transaction's recipients with their ORCPT values, in octets; further recipients
 /// must use another transaction. The queue stores all recipients of a transaction, with their delivery state,
@@ -279,7 +284,8 @@ pub const MESSAGE_MEMORY_SLACK_OCTETS: usize = 16 * 1024;
 /// system call for such a large allocation.
 pub const MESSAGE_MEMORY_WHOLE_OCTETS: usize = 1024 * 1024;
 /// An oversized message or BDAT chunk is read and dropped up to this multiple of the size limit, so that the
-/// client gets its reply in order. If the client sends more than that, the connection is closed.
+/// client gets the error reply at the end of its data, where it expects a reply. If the client sends more
+/// than that multiple, the connection is closed.
 pub const OVERSIZE_READ_FACTOR: u64 = 4;
 
 /// Maximum length of an AUTH command to another server, in octets with CRLF (RFC 5321 §4.5.3.1.4). If the
@@ -334,7 +340,8 @@ pub const SPF_TERMS: usize = 10;
 pub const SPF_HOSTS: usize = 10;
 /// Maximum number of lookups in an SPF evaluation that find no records (RFC 7208 §4.6.4).
 pub const SPF_VOID_LOOKUPS: usize = 2;
-/// Interval between two tests of a DNS block list. The list stays in use or switched off until the next test.
+/// Interval between two tests of a DNS block list. Each test decides whether the list is used or switched off
+/// until the next test.
 pub const BLOCKLIST_TEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Interval at which a node checks whether a switched-off list is due for its next test.
 pub const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
@@ -348,9 +355,9 @@ pub const FILTER_TEST_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum size of a message that spamd scans, in octets. SpamAssassin's own client also skips larger
 /// messages, because scanning them takes minutes.
 pub const SPAMD_OCTETS: usize = 500 * 1024;
-/// Maximum number of moves to and from Junk that are queued for filter training.
+/// Maximum number of move operations into and out of the Junk mailbox that are queued for filter training.
 pub const LEARNING_MOVES: usize = 1000;
-/// Maximum number of messages per move that are used to train the filters.
+/// Maximum number of messages from one move operation that are used to train the filters.
 pub const LEARNED_MESSAGES: usize = 100;
 /// Timeout for training a filter with one message.
 pub const LEARNING_TIMEOUT: Duration = Duration::from_secs(10);
@@ -375,7 +382,8 @@ pub const SIGNATURE_CLOCK_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 /// Minimum length of RSA keys that verify signatures, in bits (RFC 8301 §3.2).
 pub const RSA_KEY_BITS: usize = 1024;
 
-/// Memory that one message may reserve without counting as large, in octets: enough for nearly all mail.
+/// Memory that one message may reserve before the memory budget treats the reservation as large, in octets.
+/// This is enough for nearly all mail.
 pub const SMALL_RESERVATION_OCTETS: usize = 1 << 20;
 /// Time that a received message may wait for memory before its client gets `452 4.3.1`.
 pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -397,8 +405,9 @@ pub const OUTBOUND_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 pub const STRICT_SENDER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for another server's reply to QUIT; the mail is already delivered.
 pub const OUTBOUND_QUIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The reply to a refused login is delayed to the next multiple of this interval, so that the response time
-/// does not depend on the cost of the password hash. The interval is longer than nearly all password checks.
+/// The reply to a refused login is delayed until the elapsed time is a multiple of this interval, so that the
+/// response time does not depend on the cost of the password hash. The interval is longer than nearly all
+/// password checks.
 pub const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
 /// Octets of a message that are buffered before they are sent to another server.
 pub const OUTBOUND_WRITE_OCTETS: usize = 64 * 1024;
@@ -413,8 +422,8 @@ pub const OUTBOUND_TRANSACTIONS: u32 = 100;
 /// attempt starts with other addresses.
 pub const OUTBOUND_HOST_CONNECTS: usize = 2;
 /// Timeout for connecting to another server, up to its EHLO reply. The timeout is short because some servers
-/// never reply. Other servers send their greeting late, after slow DNS lookups. To reach those slow servers,
-/// one delivery per address may continue to wait for as long as RFC 5321 allows.
+/// never reply. However, some servers are merely slow, and send their greeting only after long DNS lookups.
+/// To reach them, one delivery per IP address may wait beyond this timeout, for as long as RFC 5321 allows.
 pub const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a delivery to another server counts as slow. Slow deliveries may use at most half of the
 /// connections.
@@ -423,7 +432,8 @@ pub const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
 /// [`OUTBOUND_RATE_OCTETS_PER_SECOND`] is added to it. The timeout is longer than the sum of the reply
 /// timeouts in a transaction with one recipient.
 pub const OUTBOUND_DELIVERY_TIMEOUT: Duration = Duration::from_secs(30 * 60);
-/// Minimum transfer rate to another server after [`OUTBOUND_DELIVERY_TIMEOUT`], in octets per second.
+/// Transfer rate that is assumed when [`OUTBOUND_DELIVERY_TIMEOUT`] is extended for the size of a message, in
+/// octets per second.
 pub const OUTBOUND_RATE_OCTETS_PER_SECOND: u64 = 1024;
 /// Octets of another server's reply that are kept for DSNs and operators.
 pub const REPLY_KEPT_OCTETS: usize = 800;
@@ -457,7 +467,8 @@ pub const REPORT_LEAST_OCTETS: usize = 1 << 10;
 pub const REPORT_SOURCES: usize = 10_000;
 /// Maximum reporters that are named in each row of a summary.
 pub const REPORT_REPORTERS: usize = 20;
-/// How often a node stores what it has observed about other domains, and looks for reports that are due.
+/// How often a node stores its observations, and looks for reports that are due. Observations are the results
+/// that go into DMARC and TLS reports to other domains.
 pub const OBSERVATIONS_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Maximum number of distinct observations that a node counts within [`OBSERVATIONS_INTERVAL`]. Further
 /// observations are not reported.
@@ -480,8 +491,8 @@ pub const OUTGOING_SPAM: i64 = 5;
 pub const DANE_PROBE_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Timeout for a DNSSEC-validated lookup at one name server.
 pub const DNS_SECURE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum backoff of mail for a mailbox server, which is the server that hosts the mailboxes of a relay
-/// domain.
+/// Maximum backoff between attempts to deliver to a mailbox server. A mailbox server hosts the mailboxes of a
+/// relay domain.
 pub const MAILBOX_SERVER_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 /// Minimum time for which mail for a mailbox server is retried.
 pub const MAILBOX_SERVER_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -498,14 +509,14 @@ pub const TLS_SUCCESS_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 pub const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 /// Number of entries that the queue worker claims at once.
 pub const QUEUE_CLAIMS: usize = 64;
-/// Maximum number of new entries that are already claimed and are waiting for this node's worker to start
-/// them. Further entries stay unclaimed, so that any node can take them.
+/// Maximum number of new queue entries that this node has claimed but its worker has not yet started. Further
+/// entries stay unclaimed, so that any node can take them.
 pub const QUEUE_HANDED_OVER: usize = 128;
 /// Backoff of the queue worker after a storage error.
 pub const QUEUE_BACKOFF: Duration = Duration::from_secs(1);
-/// Backoff for a queue entry that only nodes with a newer release can read. When the entry is due, a node
-/// with the old release may claim it again and postpone it once more. The backoff is short, so that such
-/// repetitions add little delay.
+/// Backoff for a queue entry that only nodes with a newer release can read. A node with the old release
+/// postpones the entry by this time, and may claim and postpone it again whenever it is due. The backoff is
+/// short, so that these repetitions add little delay.
 pub const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
 /// Average backoff of a queue entry after its claim could not be verified.
 pub const QUEUE_CLAIM_BACKOFF: Duration = Duration::from_secs(5);
@@ -520,8 +531,8 @@ pub const DESTINATION_BUSY_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 pub const PROVIDER_FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum pause after a provider has asked this server to slow down.
 pub const PROVIDER_MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
-/// Controls how fast the connection limit for a rate-limited provider recovers. The limit grows by one each
-/// time the number of accepted messages reaches this value multiplied by the current limit.
+/// Controls how fast the connection limit recovers after a provider has asked this server to slow down. The
+/// limit grows by one each time the provider has accepted this many messages per allowed connection.
 pub const PROVIDER_ACCEPTED: usize = 10;
 /// Number of concurrent deliveries per sender that a node treats as personal mail. Further deliveries count
 /// as bulk mail, which yields to other mail.
@@ -533,14 +544,14 @@ pub const BUSY_FIRST_INTERVAL: Duration = Duration::from_millis(10);
 /// Upper limit for the measured time between two deliveries to a destination. The backoff of deliveries to a
 /// busy destination is computed from that time.
 pub const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a backup region delays its reply to a message while it hands the message over to the primary
-/// region. The message is already durable.
+/// Maximum time that a backup region delays its SMTP reply in order to hand the message over to the primary
+/// region first. The backup region has already stored the message durably.
 pub const HAND_OVER_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the primary region recognizes a repeated hand-over of the same message. This exceeds the time for
 /// which a backup region holds mail.
 pub const HAND_OVER_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
-/// Number of held messages that are handed over in parallel. Each hand-over needs several round trips between
-/// the regions.
+/// Number of held messages that a backup region hands over to the primary region in parallel. Each hand-over
+/// needs several round trips between the regions.
 pub const HAND_OVERS_PARALLEL: usize = 64;
 /// Number of held messages that are listed at once.
 pub const HAND_OVER_BATCH: usize = 512;
@@ -601,12 +612,12 @@ pub const FILTERED_RECIPIENTS: usize = 2_000;
 pub const FILING_OCTETS: usize = 16 * 1024;
 /// Number of days for which DSNs about forwarded mail are accepted.
 pub const RETURN_PATH_DAYS: i64 = 30;
-/// Maximum number of a message's recipient addresses that are compared with the account's addresses. The
-/// comparison decides whether an automatic reply is sent.
+/// Maximum number of a message's recipient addresses that are checked to decide whether an account sends an
+/// automatic reply. They are compared with that account's own addresses.
 pub const REPLY_ADDRESSES: usize = 100;
 
-/// Maximum length of a step's detail in the message trace, in octets: enough for a long reply of another
-/// server.
+/// Maximum length of the detail text of one step in the message trace, in octets: enough for a long reply of
+/// another server.
 pub const TRACE_DETAIL_OCTETS: usize = 600;
 /// Maximum length of the envelope fields in one journal copy for an archive, in octets. Recipients that do
 /// not fit are listed in further copies.
@@ -654,8 +665,8 @@ pub const GREYLIST_PASSED: Duration = Duration::from_secs(35 * 24 * 60 * 60);
 /// Timeout for reading the greylist. After a timeout the message is accepted.
 pub const GREYLIST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum number of clients, networks or senders that a node counts for one limit. Each takes about 300
-/// octets. The least frequently seen keys are evicted.
+/// Maximum number of keys (clients, networks or senders) for which a node keeps counts, per rate limit. Each
+/// key takes about 300 octets. The least frequently seen keys are evicted.
 pub const COUNTED_KEYS: u64 = 20_000;
 /// Interval at which nodes share the counts of their rate limits.
 pub const COUNTS_SHARE_INTERVAL: Duration = Duration::from_secs(5);

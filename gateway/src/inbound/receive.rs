@@ -32,7 +32,7 @@ use crate::smtp::session::{ReceivedMessage, Transaction};
 const TOO_MANY_HOPS: Reply =
     Reply::new(554, EnhancedCode(5, 4, 6), "Too many hops: the message goes in circles");
 
-/// Reply to a message that a local address has already forwarded once.
+/// Reply to a message that each of its recipients has already forwarded once.
 const FORWARDING_LOOP: Reply =
     Reply::new(554, EnhancedCode(5, 4, 6), "Forwarding loop: this address has sent the message on before");
 
@@ -64,7 +64,7 @@ pub struct PendingMessage {
     pub sent_as: Option<Arc<Account>>,
     /// Signature fields, placed below this server's Received field and above the message.
     pub signatures: String,
-    /// Result of the checks; `None` if the message is not judged.
+    /// Result of the spam and sender authentication checks; `None` if they were not run for this message.
     pub judged: Option<Judged>,
 }
 
@@ -72,8 +72,8 @@ impl PendingMessage {
     /// Assigns queue id and time of arrival to a message that was just received.
     ///
     /// A first line that begins with white space would be read as a continuation of the header fields that
-    /// this server prepends. To prevent that, an empty line is put in front of such a message, which turns
-    /// all of it into body text.
+    /// this server prepends. To prevent that, an empty line is put in front of such a message. The whole
+    /// message then becomes body text.
     pub fn new(mut incoming: ReceivedMessage<Admission>, memory: Reservation) -> Self {
         if matches!(incoming.message.first(), Some(b' ' | b'\t')) {
             incoming.message.splice(..0, *b"\r\n");
@@ -93,8 +93,9 @@ impl PendingMessage {
         }
     }
 
-    /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok` this server is
-    /// responsible for the message. A backup region runs no scripts, because they need the mail store.
+    /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok`, this server is
+    /// responsible for the message. A backup region runs no scripts, because it lacks the mail store that
+    /// scripts need.
     pub async fn accept(
         mut self,
         resolver: &RecipientResolver,
@@ -129,8 +130,8 @@ impl PendingMessage {
             added.map_err(|error| storage_reply::reply_for(&error))?;
         }
         arrival.envelope.journal = archives;
-        // A backup region makes no journal copies yet. It keeps the journal in the envelope, and the copies
-        // are made when the message is handed over to the primary region.
+        // A backup region does not make the journal copies for the archives. It leaves `journal` in the
+        // envelope, and the copies are made later, when the message is handed over to the primary region.
         if let Acceptor::Deliverer(_) = acceptor {
             let copies = journal::take_copies(resolver.directory(), &mut arrival.envelope, acceptor.now());
             arrival.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
@@ -171,7 +172,8 @@ impl PendingMessage {
         if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
     }
 
-    /// Restricts forwarding to other systems if the message is junk or would fail DMARC there.
+    /// Restricts the forwards that go to other systems, if the message is junk or would fail DMARC at those
+    /// systems.
     fn restrict_forwards(&mut self) -> RestrictedForwards {
         let mut restricted = RestrictedForwards::default();
         let Some(judged) = &self.judged else { return restricted };
@@ -294,8 +296,8 @@ impl PendingMessage {
     }
 }
 
-/// Returns the number of recipients at other systems. A recipient is not counted if a local address forwards
-/// the message to it.
+/// Returns the number of recipients at other systems. Recipients that get the message through the forwarding
+/// of a local address are not counted.
 fn remote_recipients(envelope: &Envelope) -> u32 {
     let is_remote = |at: &usize| {
         envelope.recipients[*at].target == DeliveryTarget::Remote && envelope.forwarded_by(*at).is_none()
@@ -303,7 +305,8 @@ fn remote_recipients(envelope: &Envelope) -> u32 {
     (0..envelope.recipients.len()).filter(is_remote).count() as u32
 }
 
-/// Returns the reply to an account that has reached its sending limit. It may send again after `wait`.
+/// Returns the reply to an account that has reached its sending limit. The account may send again after
+/// `wait`.
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
     if let Ok(wait) =
@@ -334,9 +337,9 @@ fn sender_tls(parameters: &MailParameters, message: &[u8]) -> SenderTls {
 }
 
 /// Returns the extensions that the next server must offer. An extension is required only if the client
-/// declared it and the message needs it. Some clients declare every extension that this server offers.
-/// Without this check, even ASCII messages would require SMTPUTF8, and could not be sent to servers that lack
-/// that extension (RFC 6531 §3.2).
+/// declared it and the message needs it. Some clients declare every extension that this server offers. If the
+/// declaration alone counted, even their ASCII messages would require SMTPUTF8, and could not be sent to
+/// servers that lack that extension (RFC 6531 §3.2).
 async fn required_extensions(
     declared: &MailParameters,
     sender: &ReversePath,

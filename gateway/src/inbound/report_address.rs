@@ -16,15 +16,16 @@ use crate::smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
 
 const NO_REPORT: Reply =
     Reply::new(554, EnhancedCode(5, 6, 0), "This address only accepts DMARC and TLS reports, and found none");
-/// Reply to a report with an unconfirmed author. It is temporary, since a failed DNS lookup may be the cause.
+/// Reply to a report if the domain in From is not authenticated. The error is temporary, because a failed DNS
+/// lookup may be the cause.
 const UNCONFIRMED: Reply =
     Reply::new(450, EnhancedCode(4, 7, 1), "Reports need a domain in From that SPF or DKIM confirms");
 const SEPARATELY: Reply =
     Reply::new(452, EnhancedCode(4, 5, 3), "The address for reports must be the only recipient");
 
 /// Accepts a domain's report address as a recipient, unless an account or alias uses that address. The report
-/// address must be the only recipient. A report is parsed instead of delivered, and a single SMTP reply
-/// cannot give the results of both parsing and delivery.
+/// address must be the only recipient. Otherwise the message would be both parsed as a report and delivered
+/// to the other recipients, and a single SMTP reply cannot give both results.
 pub(super) async fn admit(
     recipients: &RecipientResolver,
     acceptor: &Acceptor,

@@ -87,7 +87,7 @@ pub(super) async fn check_envelope_sender(account: Sender<'_>, sender: &ReverseP
     }
 }
 
-/// Checks that all addresses in From and Sender belong to the account. For resent ("redirected") mail it
+/// Checks that the account may send from all addresses in From and Sender. For resent ("redirected") mail,
 /// checks Resent-From and Resent-Sender instead (RFC 5322 §3.6.6).
 pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<Author, Reply> {
     let section = &message[..header::length(message)];

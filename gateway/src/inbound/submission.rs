@@ -89,7 +89,8 @@ pub struct OutgoingMessage {
 pub enum SendError {
     /// The account may not use this return path.
     Sender(Reply),
-    /// These recipients were refused. Each is given by its position, with the reply.
+    /// These recipients were refused. Each entry has the recipient's index in
+    /// [`OutgoingMessage::recipients`], and the reply.
     Recipients(Vec<(usize, Reply)>),
     /// The message was refused.
     Message(Reply),
@@ -327,8 +328,8 @@ type Encoder = fn(&[u8]) -> Vec<u8>;
 
 /// Returns the encoder that the message needs, if any. Encoding must precede signing, because later changes
 /// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3). The conversion
-/// is skipped if an address needs SMTPUTF8 anyway. It is also skipped if another server has already signed
-/// the message, as with redirected mail.
+/// is skipped if an envelope address is not ASCII, because the message then needs SMTPUTF8 anyway. It is also
+/// skipped if another server has already signed the message, as with redirected mail.
 fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     let Transaction { sender, recipients, .. } = &incoming.transaction;
     let is_remote = recipients.iter().any(|recipient| recipient.admission.domain.is_none());
@@ -349,8 +350,8 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
     line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
 }
 
-/// Encodes a message if necessary. If there is not enough memory, the message is sent without encoding, since
-/// many servers accept it in that form too.
+/// Encodes a message if necessary. If there is not enough memory, the message is sent unchanged, because many
+/// servers also accept it without the encoding.
 async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.
@@ -366,8 +367,8 @@ async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
     Ok(())
 }
 
-/// Adds Date and Message-ID if they are missing, and removes Bcc (RFC 6409 §8). The message is changed in
-/// place, so only the header is copied.
+/// Adds Date and Message-ID if they are missing, and removes Bcc (RFC 6409 §8). The message is changed in its
+/// own buffer, so only the header needs a temporary copy.
 fn apply_cleanup(intake: &mut PendingMessage, host: &str) {
     let message = &intake.incoming.message;
     let fix = cleanup::clean_up(message, host, intake.received);

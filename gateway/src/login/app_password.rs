@@ -14,7 +14,8 @@ use super::protocol::Protocol;
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// Number of four-character groups in a password. Together they carry 100 random bits.
 const GROUPS: usize = 5;
-/// Resolution of the stored time of last use, so that not every login causes a write.
+/// The stored time of last use is updated at most once per this interval, so that not every login causes a
+/// write.
 const USE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Returns a new password, such as `abcd-efgh-ijkm-npqr-stuv`.
@@ -35,8 +36,8 @@ pub fn hash(password: &Secret<String>) -> Option<[u8; 16]> {
 }
 
 /// Returns the id under which a new app password is stored. The id is normally the password's [`hash`]. A
-/// password with restrictions gets a different id, so that an older release cannot find it. Such a release
-/// would ignore the restrictions and accept the password everywhere.
+/// password with restrictions gets a different id, so that an older release without support for restrictions
+/// cannot find it. Such a release would ignore the restrictions and accept the password everywhere.
 pub fn id(password: &Secret<String>, restrictions: &Restrictions) -> Option<[u8; 16]> {
     hash(password).map(|hash| if restrictions.is_empty() { hash } else { restricted_id(hash) })
 }
@@ -45,7 +46,8 @@ fn restricted_id(hash: [u8; 16]) -> [u8; 16] {
     *blake3::derive_key("sterna restricted app password", &hash).first_chunk().expect("a key has 32 octets")
 }
 
-/// Converts a user's input of an app password to the form in which the password was first displayed.
+/// Converts an app password as the user typed it to the form that [`generate`] returns: lower case, with
+/// hyphens between the groups.
 pub(super) fn as_shown(password: &Secret<String>) -> Option<Secret<String>> {
     hash(password)?;
     let letters = password.expose().chars().filter(|one| !matches!(one, '-' | ' '));
@@ -69,8 +71,8 @@ pub(super) async fn find(
     if let Some(found) = directory.app_password(account.id, id).await? {
         return Ok(Some(found));
     }
-    // When an older release renames the account, it drops the restrictions, because it does not support
-    // them. A password that has lost its restrictions in this way is not accepted.
+    // An older release that does not support restrictions drops them when it renames the account. A password
+    // that has lost its restrictions in this way is not accepted.
     let found = directory.app_password(account.id, restricted_id(id)).await?;
     Ok(found.filter(|found| !found.restrictions.is_empty()))
 }

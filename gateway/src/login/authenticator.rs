@@ -116,13 +116,15 @@ struct Shared {
     offers_scram: AtomicBool,
     throttle: Mutex<Throttle>,
     recent_logins: RecentLogins,
-    /// Successful logins, keyed by credential hash. The credential hash covers the account's stored password
-    /// hash, so a password change invalidates the account's entries at once.
+    /// Successful logins, keyed by `LoginAttempt::credential_hash`. That key is computed from the submitted
+    /// password and from the account's stored password hash. A password change therefore invalidates the
+    /// account's entries at once.
     recent_successes: Cache<[u8; 32], VerifiedPassword>,
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
-    /// A refused login gets its reply only when the time since its start is a multiple of this interval.
+    /// The reply to a refused login is delayed until the time since the start of the login is a multiple of
+    /// this interval.
     refusal_interval: Duration,
 }
 
@@ -148,7 +150,7 @@ struct LoginAttempt {
     credential_hash: [u8; 32],
     attempt: AttemptKeys,
     /// The hint to store if this password is correct. Always 0 if hints are switched off, so that the next
-    /// login overwrites an older hint.
+    /// login overwrites any hint that was stored while they were on.
     stored_hint: u8,
     source: IpAddr,
 }
@@ -286,8 +288,8 @@ impl Authenticator {
         let started = tokio::time::Instant::now();
         let verified = verify.await;
         if matches!(verified, Err(LoginError::Invalid | LoginError::Unavailable)) {
-            // Hashes differ in their cost, and some accounts have two hashes. Without the delay, the response
-            // time would reveal that an account exists.
+            // Hashes differ in their cost, and an account with a temporary password has two hashes to check.
+            // Without the delay, the response time would reveal that an account exists.
             let interval = self.shared.refusal_interval;
             let intervals = started.elapsed().div_duration_f64(interval).ceil().max(1.0);
             tokio::time::sleep_until(started + interval.mul_f64(intervals)).await;
@@ -328,8 +330,8 @@ impl Authenticator {
         }
     }
 
-    /// Refuses the login if the account has a second factor or is required to have one. A mail program cannot
-    /// ask the user for a code.
+    /// Refuses the login if the account has a second factor or is required to have one, because a mail
+    /// program cannot ask the user for a one-time code.
     async fn without_second_factor(&self, account: Arc<Account>) -> Result<Arc<Account>, LoginError> {
         let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
         let is_needed = account.second_factor || domain.is_some_and(|domain| domain.needs_second_factor);
@@ -381,8 +383,9 @@ impl Authenticator {
         let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
         let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
         let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
-        // This is the hint that the throttle keeps in memory, as opposed to `stored_hint`. It does not depend
-        // on the account's password hash, because the first login may replace that hash.
+        // The throttle keeps this hint in memory, whereas `stored_hint` goes into the store. Unlike
+        // `credential_hash`, the hint does not depend on the account's password hash, because the first login
+        // may replace the password hash.
         let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
         let hint =
             Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
@@ -399,9 +402,9 @@ impl Shared {
     async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
         match account {
             Some(account) => Ok(account.id.to_string()),
-            // All spellings of an existing account's name share one count. Unknown names are normalized so
-            // that their spellings share one count too. Separate counts would reveal that the account does
-            // not exist.
+            // All spellings of an existing account's name share one failure count. An unknown name is
+            // normalized so that its spellings share one count too. If each spelling were locked separately,
+            // an attacker could see that the account does not exist.
             None => Ok(format!("?{}", self.directory.canonical_login(login).await.map_err(unavailable)?)),
         }
     }
@@ -501,8 +504,9 @@ impl Shared {
         tracing::warn!(account = %account.address, reason, "cannot replace password hash");
     }
 
-    /// Reads the account again if the login may have replaced the account's password hash. A session that
-    /// kept the old record would be ended, because sessions end when the hash changes.
+    /// Reads the account again if the login may have replaced the account's password hash. A session ends
+    /// when the stored hash differs from the hash in its copy of the account, so the new session must not
+    /// start with the old copy.
     async fn current_account(&self, known: Option<Arc<Account>>) -> Option<Arc<Account>> {
         let known = known?;
         let hash = known.password_hash.as_ref();
