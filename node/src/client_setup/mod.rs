@@ -1,5 +1,5 @@
-//! Automatic set-up of mail programs, which request the names and ports of the mail servers by HTTPS. The
-//! answers do not depend on any account, so known and unknown addresses get the same answer.
+//! Automatic set-up of mail programs. A mail program requests the names and ports of the mail servers by
+//! HTTPS. The answer does not depend on any account, so it is the same for known and unknown mail addresses.
 //!
 //! Reading order: `mail_servers` (what is announced), `autoconfig` (Thunderbird and others), `autodiscover`
 //! (Outlook), `apple_profile`, `signature` and `signed_profile`, `xml` (escaping), `routes`.

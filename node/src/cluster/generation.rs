@@ -1,7 +1,8 @@
 //! The generation of this node's data: a number that is stored in the folder of each Raft group, and in the
 //! bucket or shared folder. The node raises the number at each start (before it takes part in a group), at
-//! intervals while it runs, and when it stops. A folder with a lower number than the bucket is an old copy:
-//! it lacks entries and votes that this node has confirmed.
+//! intervals while it runs, and when it stops. If the number in a folder is lower than the number in the
+//! bucket, the folder is an old copy: it lacks log entries that this node has confirmed, and votes that this
+//! node has cast.
 //!
 //! The folders are written before the bucket, so after a crash between these writes the folders have a higher
 //! generation than the bucket.
@@ -30,11 +31,12 @@ pub(super) struct Generation {
     folders: [ReplicaFolder; 2],
     /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
     /// Such a folder is created empty and has no generation yet, but it does not count as an old copy. This
-    /// is safe because the group has recorded the identity (incarnation) of the node's earlier folder, and
-    /// does not let the node vote with a new folder.
+    /// is safe even if the node has lost an earlier folder: the group has recorded the identity (incarnation)
+    /// of that earlier folder, and does not let the node vote with the new one.
     created: Vec<PathBuf>,
     stated: StatedData,
-    /// Whether the folders were compared with the bucket since the start.
+    /// Whether the folders' generations have been compared with the bucket's generation since the node
+    /// started.
     is_compared: AtomicBool,
     /// Whether an old copy was found while the node was already running. That can happen if the bucket was
     /// unavailable at the start, or if the whole machine was reverted to an earlier state while it ran.
@@ -68,7 +70,8 @@ impl Generation {
     /// the groups are opened.
     ///
     /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
-    /// are then compared with the generation that those nodes remember. The bucket is checked later.
+    /// are then compared with the generation that the other nodes remember for this node. `keep_raising`
+    /// compares the folders with the bucket later.
     pub(super) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
             Ok(Some(witnessed)) => {
@@ -78,8 +81,8 @@ impl Generation {
                     tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
                 }
             }
-            // The bucket has no generation for this node, so this is its first start with this release or
-            // this bucket.
+            // The bucket has no generation for this node, so the node is starting for the first time with
+            // this release or with this bucket.
             Ok(None) => {}
             Err(error) => {
                 tracing::warn!(
@@ -103,7 +106,7 @@ impl Generation {
     }
 
     /// Raises the generation at intervals until `stop` is cancelled. If the folders could not be compared
-    /// with the bucket at the start, compares them first.
+    /// with the bucket at the start, this comparison is made before the generation is first raised.
     pub(super) async fn keep_raising(&self, stop: CancellationToken) {
         let raising = async {
             loop {
@@ -181,7 +184,8 @@ pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if the bucket has no ownership marker, which can mean that a shared folder is not mounted.
+/// Fails if the bucket has no ownership marker. If the bucket is a shared folder, a missing marker can mean
+/// that the folder is not mounted.
 async fn ensure_owned(bucket: &Bucket) -> Result<()> {
     let lacks = || Error::Unavailable(format!("{} has no ownership marker", bucket.name()).into());
     bucket.owner().await?.map(drop).ok_or_else(lacks)

@@ -6,14 +6,14 @@
 //!   their files.
 //! - [`NodeTable`]: the known nodes and their addresses.
 //! - [`RpcClient`] and [`RpcServer`]: the two sides of a call, with call queues, handshake and limits.
-//! - [`Registrar`]: admits new nodes. The module `join` also has the client side of joining, and creates a
-//!   cluster.
+//! - [`Registrar`]: admits new nodes. Its module `join` also contains the client side of joining, and the
+//!   code that creates a cluster.
 //! - `formation`: nodes that know a common secret create a cluster, or join it, by themselves.
-//! - Certificate renewal and node list sync (background tasks), and waiting until all nodes have applied a
-//!   change.
+//! - `pki::renewal` and `node_sync`: background tasks that renew the certificate and sync the node list.
+//!   `propagation` waits until all nodes have applied a change.
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
-//! - `frontends`: nodes without a disk of their own, which leave the cluster when they stop.
+//! - `frontends`: nodes that have no disk of their own. Such a node leaves the cluster when it stops.
 //! - [`Standby`]: a copy of all metadata in another region.
 //! - `FormerNode`: the data folder of a node of a former primary region.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.

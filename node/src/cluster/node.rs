@@ -150,11 +150,11 @@ impl ClusterNode {
     }
 
     /// Waits until both Raft groups are available. On the first node of a new cluster, it creates the groups
-    /// first. There is no timeout, so it does not return while a quorum is missing.
+    /// first. There is no timeout, so the call does not return while a group lacks a quorum.
     pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
-        // First ask all other nodes whether this node was removed from the cluster. This node cannot rely on
-        // learning that from a quorum. If most of the voters that it knows were removed too, it may never
-        // reach a quorum.
+        // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
+        // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
+        // never reach a quorum.
         self.caller.introduce(self.identity.node).await;
         if self.peers.has_left(self.identity.node) {
             return Err(self.restart_required().await);
@@ -175,7 +175,8 @@ impl ClusterNode {
         if !has_old_copy && kept.contains(&self.identity.node) {
             self.registrar.roster().remove_lost_nodes(&kept, Timestamp::now()).await?;
         }
-        // Nodes that were removed while this node was down must not be accepted any longer.
+        // Read the current node list, so that this node rejects the nodes that were removed while it was
+        // down.
         while let Err(error) = self.follower().sync_once().await {
             tracing::warn!(%error, "cannot read the node list, retrying");
             tokio::time::sleep(limits::ROSTER_RETRY_INTERVAL).await;
@@ -228,7 +229,7 @@ impl ClusterNode {
 
     /// Resolves when the node needs a restart, which happens in four cases:
     /// - A group has stopped because its disk was full, and there is free space again.
-    /// - The data folder turns out to be an old copy after the start.
+    /// - While the node runs, its data folder turns out to be an old copy.
     /// - This node is a frontend and its certificate has expired.
     /// - This node was removed from the cluster. The removal is recorded in its folder for the next start.
     pub async fn restart_required(&self) -> anyhow::Error {
@@ -276,8 +277,8 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when the Raft group `mail` has lost its quorum. A graceful shutdown stops waiting at that
-    /// point, because without a quorum no work can be handed over to other nodes.
+    /// Resolves when the Raft group `mail` has lost its quorum. At that point a graceful shutdown stops
+    /// waiting for sessions and workers, because without a quorum no work can be handed over to other nodes.
     pub async fn quorum_lost(&self) {
         let mut failures = 0;
         while failures < limits::LOST_QUORUM_CHECKS {
@@ -367,7 +368,7 @@ impl ClusterNode {
         members.iter().any(|member| member.node == self.identity.node && member.is_voter)
     }
 
-    /// Makes this node a learner of the Raft group `config`, unless it is a member already.
+    /// Makes this node a learner of the Raft group `config`, unless the node is already in that group.
     pub async fn replicate_directory(&self) -> sterna_storage::Result<()> {
         match self.config.status().role {
             Role::New => self.config.add_learner(self.identity.node).await,
@@ -417,8 +418,8 @@ impl ClusterNode {
         self.progress.set(versions);
     }
 
-    /// Waits until all nodes have applied the directory version, or until the timeout. Returns the nodes that
-    /// have not confirmed it.
+    /// Waits until all nodes have applied this version of the directory, or until the timeout expires.
+    /// Returns the nodes that have not confirmed the version.
     pub async fn wait_applied(&self, version: u64, timeout: Duration) -> Propagation {
         let members = self.peers.current();
         let own = OwnVersion { node: self.identity.node, applied: &self.progress };

@@ -1,6 +1,6 @@
-//! Copies the stored node list into the in-memory node table, and saves it on disk for the next start. Also
-//! corrects two things in the stored list: this node's site (such as its region), and each node's data
-//! format.
+//! Copies the node list from the database (the stored list) into the in-memory node table, and saves a copy
+//! in a local file for the next start. Also corrects two things in the stored list: this node's site (such as
+//! its region), and each node's data format.
 
 use sterna_storage::Error;
 use sterna_storage::cluster::{Node, NodeAddress, RegionName, Roster, Site};
@@ -94,8 +94,8 @@ impl NodeSync {
         members
     }
 
-    /// Stores this node's site if the node list has a different one. That can happen because an older release
-    /// drops the site when it rewrites the node's record.
+    /// Stores this node's site if the node list has a different site for this node. The sites can differ
+    /// because an older release drops the site when it rewrites the node's record.
     async fn correct_site(&self, nodes: &[Node]) -> Result<(), Error> {
         match current(nodes).find(|node| node.id == self.node) {
             Some(known) if known.site != self.site => self.roster.set_site(self.node, &self.site).await,
@@ -103,9 +103,9 @@ impl NodeSync {
         }
     }
 
-    /// Stores this node's data format. Also corrects the stored format of any other node that has reported a
-    /// different format. This is needed because a node that was downgraded to Sterna's first release does not
-    /// correct its own record.
+    /// Stores this node's data format. If another node has reported a format that differs from its stored
+    /// format, corrects that node's record too. This is needed because a node that was downgraded to Sterna's
+    /// first release does not correct its own record.
     async fn correct_data_formats(&self, nodes: &[Node]) -> Result<(), Error> {
         for node in current(nodes) {
             let reported = match node.id == self.node {

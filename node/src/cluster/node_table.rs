@@ -24,7 +24,8 @@ pub struct NodeList {
     pub removed: BTreeSet<NodeId>,
     /// Region of the voters; `None` if the voters have no region.
     pub primary_region: Option<RegionName>,
-    /// Whether this is the complete stored list and the database is available. If so, no other nodes exist.
+    /// Whether this list was read from the database, and the database is still available. If so, the cluster
+    /// has no nodes besides the listed ones.
     pub is_complete: bool,
 }
 
@@ -80,9 +81,11 @@ struct Inner {
     moves: Mutex<BTreeMap<NodeId, AddressChange>>,
     /// Addresses reported by nodes that are missing from this node's copy of the node list. Such nodes may
     /// have joined while this node was down. Their addresses are needed because one of them may be the
-    /// leader, and the current list can only be read through the leader. The map is cleared after that read.
+    /// leader, and the current list can only be read through the leader. The map is cleared once the current
+    /// list has been read.
     unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
-    /// The node that has refused this node's connection because this node was removed from the cluster.
+    /// The peer, if any, that has refused a connection on the grounds that this node was removed from the
+    /// cluster.
     removed_by: watch::Sender<Option<NodeId>>,
     /// Data formats that nodes have reported. Each is kept until it has been compared with the stored format.
     data_formats: Mutex<BTreeMap<NodeId, DataFormat>>,
@@ -126,8 +129,8 @@ impl NodeTable {
         self.0.members.send_if_modified(|current| {
             let differs = **current != members;
             if differs {
-                // The first list after a start often differs from the saved one only in `is_complete`. That
-                // does not count as a change.
+                // The first list that is read after a start often differs from the list saved on disk only in
+                // `is_complete`. That difference is not returned as a change.
                 is_news = (&current.addresses, &current.removed) != (&members.addresses, &members.removed);
                 *current = Arc::new(members);
             }
@@ -136,8 +139,8 @@ impl NodeTable {
         is_news
     }
 
-    /// Marks the list as incomplete while the database is unavailable. Nodes may have joined since the list
-    /// was read, and a quorum may need them.
+    /// Marks the list as incomplete while the database is unavailable. Nodes may have joined after the list
+    /// was read. This node must accept them, because they may be needed for a quorum.
     pub fn mark_incomplete(&self) {
         self.0.members.send_if_modified(|current| {
             let were_all = current.is_complete;
@@ -175,7 +178,8 @@ impl NodeTable {
         self.0.data_formats.lock().insert(node, format);
     }
 
-    /// Returns the data format that a node has reported since the last call, and clears the report.
+    /// Returns the data format that a node has reported since this method was last called for that node, and
+    /// clears the report.
     pub fn take_data_format(&self, node: NodeId) -> Option<DataFormat> {
         self.0.data_formats.lock().remove(&node)
     }

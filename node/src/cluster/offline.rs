@@ -1,5 +1,5 @@
 //! Opens a node's Raft groups while its server is stopped, for offline commands. The node must be the only
-//! voter. No other node is called or answered.
+//! voter. It neither calls other nodes nor answers their calls.
 
 use std::sync::Arc;
 
@@ -97,9 +97,9 @@ impl OfflineGroups {
     }
 }
 
-/// Fails if the group has other voters. Also fails if this node has no data for the group, unless it is the
-/// cluster's first node. The check runs before the group is opened, because an open group could take part in
-/// an election.
+/// Fails if the group has other voters. Also fails if this node has no data for the group, unless this node
+/// is the first node of a new cluster. The check runs before the group is opened, because an open group could
+/// take part in an election.
 async fn check_alone(group: &GroupConfig, is_first_node: bool) -> anyhow::Result<()> {
     let GroupConfig { name, node, .. } = group;
     let voters = match quorum_loss::inspect(group).await {

@@ -1,6 +1,7 @@
-//! Recovers from an old copy: a Raft group's folder that lacks entries or votes which this node has confirmed
-//! (see `generation`). The group then copies its state to this node again. Until the state is copied, this
-//! node neither votes nor confirms entries in the group, and is not ready.
+//! Recovers from an old copy (see `generation`). An old copy is an outdated folder of a Raft group: it lacks
+//! log entries that this node has confirmed, or votes that this node has cast. To recover, the group copies
+//! its state to this node again. Until the state is copied, this node neither votes nor confirms entries in
+//! the group, and is not ready.
 
 use std::time::Instant;
 

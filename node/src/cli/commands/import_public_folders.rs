@@ -19,9 +19,10 @@ use crate::mail_sources::hmailserver::backup::Backup;
 use crate::mail_sources::hmailserver::{Entries, public_rights, source_folders};
 
 impl ApiCommands {
-    /// Creates the shared mailbox and sets the rights of its folders. A folder without rights of its own
-    /// inherits those of its parent, which may give access to more users. The rights are therefore set before
-    /// the mail is copied. `domains` lists all domains in the backup. Returns warnings for the administrator.
+    /// Creates the shared mailbox and sets the rights of its folders. Until a folder has rights of its own,
+    /// it inherits the rights of its parent, and these may give access to more users than intended. The
+    /// caller must therefore set the rights before it copies the mail. `domains` lists all domains in the
+    /// backup. Returns warnings for the administrator.
     pub(super) async fn share_public_folders(
         &self,
         backup: &Backup,
@@ -77,7 +78,7 @@ impl ApiCommands {
     }
 
     /// Returns the addresses of the personal accounts in `domains`, in lower case. Skips domains that do not
-    /// exist here.
+    /// exist on this server.
     async fn addresses_in(&self, domains: &[DomainName]) -> anyhow::Result<BTreeSet<String>> {
         let mut addresses = BTreeSet::new();
         for domain in domains {
@@ -94,7 +95,7 @@ impl ApiCommands {
     }
 }
 
-/// Returns the entries to set in a folder's access control list (ACL), in order.
+/// Returns the entries to set in a folder's access control list (ACL), in the order in which to set them.
 ///
 /// When a folder's ACL is first changed, the server starts from a copy of the parent's ACL. That copy
 /// includes `inherited`, the entries that the import has set on the parent. The returned changes remove the

@@ -94,9 +94,10 @@ impl ApiCommands {
         let put = async |text: &str| {
             self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
         };
-        // A new script is first stored empty, then activated, then filled. If the next run finds an empty
-        // script, the import was interrupted, and the run completes it. If it finds a filled but inactive
-        // script, the user may have deactivated it, so it stays inactive.
+        // A new script is first stored empty, then activated, then filled. So if a later run finds an empty
+        // script, an earlier import was interrupted, and the later run completes the remaining steps. If a
+        // later run finds a filled but inactive script, the user may have deactivated the script, so the run
+        // does not activate it.
         let empty = with_checksum("");
         match stored.as_deref().filter(|stored| *stored != empty) {
             Some(stored) if stored == text => return Ok(None),

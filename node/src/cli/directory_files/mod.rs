@@ -1,8 +1,8 @@
 //! Reads import files with accounts and aliases. Accepts common variations: byte order marks, UTF-16,
-//! semicolons as separators, and titles above the header.
+//! semicolons as separators, and title lines above the header row.
 //!
-//! Reading order: `utf8` (the encoding), `table` (CSV), `quota` (sizes), `account_line`, `ldif`, `accounts`, `aliases`,
-//! `recipients`.
+//! Reading order: `utf8` (the encoding), `table` (CSV), `quota` (sizes), `account_line`, `ldif`, `accounts`,
+//! `aliases`, `recipients`.
 
 pub(super) mod account_line;
 pub(super) mod accounts;

@@ -1,5 +1,5 @@
 //! `sterna export`: writes all mail of an account into a Maildir. `sterna bodies recover` does the same for
-//! all accounts, from the bucket alone.
+//! all accounts, but reads the bucket of message bodies directly and needs no metadata.
 //!
 //! Reading order: `message_stream` (what the server sends), `maildir_folder` (a folder on disk), `run`, `recovery`.
 

@@ -2,8 +2,9 @@
 //!
 //! Each imported message gets an id. The id is a hash of three values: the target mailbox, the message's
 //! text, and the number of earlier messages in the folder that have the same text. The id is therefore the
-//! same whether the message comes from a file or by IMAP, and even if the source renumbers its messages.
-//! Because of the third value, identical messages in one folder get different ids, so all are imported.
+//! same whether the message comes from a file or by IMAP. It also stays the same if the source renumbers its
+//! messages. Because of the third value, identical messages in one folder get different ids, so all are
+//! imported.
 //!
 //! The source's own id for a message is stored too, so that a later import can skip the message without
 //! reading its text.
@@ -17,7 +18,7 @@ use super::target::Target;
 use crate::mail_sources::source::{Identity, ListedMessage};
 use crate::mail_sources::text;
 
-/// Counts messages with the same text in a folder.
+/// Counts how often each message text occurs in a folder.
 #[derive(Default)]
 struct Occurrences(HashMap<ImportId, u32>);
 

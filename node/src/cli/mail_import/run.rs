@@ -1,5 +1,5 @@
-//! Runs an import: looks at all folders, checks that the new messages fit, then copies them in batches. While
-//! one batch is stored, the next one is read.
+//! Runs an import: looks at all folders, checks that the new messages fit into the quota, then copies them in
+//! batches. While one batch is stored, the next one is read.
 
 use anyhow::bail;
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ struct Folder {
     mailbox: MailboxName,
 }
 
-/// New messages of a folder.
+/// Number and size of a folder's new messages. `known` counts the messages that were imported before.
 #[derive(Default)]
 struct Amount {
     messages: u64,
@@ -190,9 +190,10 @@ impl Import<'_> {
 
     async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
         self.totals.existed += amount.known;
-        // Only the first import of a folder subscribes to its mailbox, or creates the mailbox when there is
-        // nothing to copy. A later import must not bring back a subscription or mailbox that the user has
-        // removed. An import counts as the first if none of the folder's messages was imported before.
+        // A later import must not bring back a subscription or mailbox that the user has removed. So only the
+        // first import of a folder subscribes to its mailbox, and a later import creates the mailbox only if
+        // there are messages to copy. An import counts as the first if none of the folder's messages was
+        // imported before.
         let is_first = amount.known == 0;
         let new = NewMailboxView {
             name: folder.mailbox.clone(),
@@ -246,8 +247,8 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Returns the uploads for the messages that were read. A message is sent without its text if the account
-    /// already has that text from another source.
+    /// Returns the uploads for the messages that were read. If the same message was already imported from
+    /// another source, its upload omits the text.
     async fn prepare(
         &mut self,
         folder: &Folder,
@@ -344,7 +345,7 @@ impl Import<'_> {
 }
 
 /// Splits messages into batches. Each batch has at most half as many octets, and half as many messages, as
-/// one request allows. A message that alone exceeds this batch size forms a batch of its own.
+/// one request allows. A single message that exceeds the octet limit of a batch forms a batch of its own.
 fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessage]> {
     std::iter::from_fn(move || {
         let mut octets = 0;

@@ -1,7 +1,7 @@
 //! Creates a new cluster with this node as its first member. First the cluster's id is saved on this disk,
 //! then the id is written to the bucket's ownership marker, then the node's files are created. This order
-//! lets an interrupted run continue. It also keeps a node that has lost its disk from creating a second
-//! cluster in a bucket that is already in use.
+//! lets an interrupted run continue, because the saved id matches the marker. A node that has lost its disk
+//! has no matching id, so it cannot create a second cluster in a bucket that is already in use.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! Nodes with `cluster.voters` create their cluster, or join it, by themselves.
+//! If `cluster.voters` is set, the nodes create their cluster, or join it, without a command from the
+//! operator.
 //!
 //! Reading order: `secret` (proofs of the shared secret), `protocol` (what nodes ask each other), `client`
 //! and `server`, `decision` (what a node without a cluster does next), `founding` (creates the cluster),

@@ -20,7 +20,7 @@ enum Change {
     Replace { old: NodeId, new: NodeId },
     /// Make the voter a learner.
     Demote(NodeId),
-    /// Remove a learner that was removed from the cluster, or has lost its disk.
+    /// Remove a learner from the group, because it was removed from the cluster or has lost its disk.
     Remove(NodeId),
     /// Finish a change that the previous leader has left incomplete.
     Finish,
@@ -70,9 +70,9 @@ impl Facts<'_> {
         self.nodes.addresses.get(&node).is_some_and(|address| self.listed.contains(address))
     }
 
-    /// Returns whether `node` can be demoted safely. A majority of the other voters must answer, and the
-    /// voters that answer must include a majority of `cluster.voters`. Without this check, a typo in
-    /// `cluster.voters` could cause all voters to be demoted.
+    /// Returns whether `node` can be demoted safely. A majority of the other voters must answer. The other
+    /// voters that answer must also include a majority of the addresses in `cluster.voters`. Without the
+    /// second condition, a typo in `cluster.voters` could cause all voters to be demoted.
     fn can_spare(&self, node: NodeId) -> bool {
         let others = self.members.iter().filter(|member| member.is_voter && member.node != node);
         let others = others.map(|member| member.node).collect::<Vec<_>>();
@@ -83,7 +83,8 @@ impl Facts<'_> {
 }
 
 /// Returns pairs `(old, new)`, in which `old` does not answer and the newer node `new` has taken over its
-/// address. A node that still answers is not replaced, because it is only changing its address.
+/// address. An old node that still answers does not count as replaced: it has merely moved to another
+/// address.
 fn replaced_nodes(nodes: &NodeList, silent: &BTreeSet<NodeId>) -> Vec<(NodeId, NodeId)> {
     let newest = |address| nodes.addresses.iter().rev().find(|(_, known)| *known == address);
     let all = nodes.addresses.iter().filter(|(node, _)| silent.contains(node));

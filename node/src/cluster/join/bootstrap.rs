@@ -27,7 +27,8 @@ pub fn init(data: &Path, address: &NodeAddress, now: Timestamp) -> anyhow::Resul
     create_cluster(check_unused(data)?, data, address, ClusterId::random(), now)
 }
 
-/// Like [`init`], but with a cluster id that was chosen already. Can be repeated.
+/// Like [`init`], but with a cluster id that was chosen already. Can be called again after an interrupted
+/// call.
 pub(in crate::cluster) fn init_as(
     cluster: ClusterId,
     data: &Path,
@@ -37,8 +38,8 @@ pub(in crate::cluster) fn init_as(
     create_cluster(check_unused(data)?, data, address, cluster, now)
 }
 
-/// Like [`init`], for a migration: the data folder may contain the mail of a single server, which moves into
-/// the cluster.
+/// Like [`init`], for a migration: the data folder may already contain the mail of a single server. The
+/// migration moves that mail into the cluster.
 pub fn init_beside_mail(
     data: &Path,
     address: &NodeAddress,
@@ -85,8 +86,8 @@ pub(in crate::cluster) fn bootstrap_secrets(
     Ok(Some((authority_key, credentials)))
 }
 
-/// Stores the new cluster with its CA in the database, then deletes the local CA key. Does nothing on other
-/// nodes and at later starts.
+/// Stores the new cluster with its CA in the database, then deletes the local CA key. Does nothing except at
+/// the first start of the cluster's first node.
 pub async fn bootstrap(roster: &Roster, folder: &ClusterFolder, address: &NodeAddress) -> anyhow::Result<()> {
     let Some((authority_key, credentials)) = bootstrap_secrets(folder)? else { return Ok(()) };
     let CertificateInfo { identity, from, until, key } = credentials.facts;
