@@ -1,6 +1,7 @@
-//! Finds out which nodes have applied a change to the directory of domains and accounts. A node answers as
-//! soon as it has applied the change. After a timeout, it answers with its current version instead. Each
-//! query and each answer starts with a format octet and has only fixed-length fields.
+//! Finds out which nodes have applied a change to the directory of domains and accounts. This node sends each
+//! other node a query with the directory version of the change. The other node answers as soon as it has
+//! applied that version. If a timeout expires first, it answers with the version that it has applied so far.
+//! Each query and each answer starts with a format octet and has only fixed-length fields.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -72,7 +73,7 @@ impl AppliedVersion {
     /// `None` while the directory is not open.
     async fn reaches(&self, version: u64, timeout: Duration) -> Option<u64> {
         let mut versions = self.0.get()?.clone();
-        // The result is ignored, because the version that is returned below shows whether the timeout
+        // The result of the wait is ignored: the caller can see from the returned version whether the timeout
         // expired.
         let _ = tokio::time::timeout(timeout, versions.wait_for(|at| *at >= version)).await;
         let at = *versions.borrow();
@@ -95,7 +96,7 @@ impl RpcHandler {
     }
 
     async fn reply(&self, request: &[u8]) -> Bytes {
-        // Every caller treats an empty response as invalid.
+        // A malformed query gets an empty response, which every caller treats as invalid.
         let Some(Question(version)) = Question::read(request) else { return Bytes::new() };
         let permit = self.held.try_acquire();
         let timeout = if permit.is_ok() { limits::PROPAGATION_POLL_TIMEOUT } else { Duration::ZERO };
@@ -196,7 +197,7 @@ mod tests {
 
         #[test]
         fn propagation_messages_have_one_encoding(octets in proptest::collection::vec(0..3_u8, 0..12)) {
-            // Each message has one encoding: all other octets are rejected.
+            // Each message has exactly one encoding. Any other sequence of octets is rejected.
             prop_assert!(Question::read(&octets).is_none_or(|question| question.write() == octets));
             prop_assert!(Answer::read(&octets).is_none_or(|answer| answer.write() == octets));
         }

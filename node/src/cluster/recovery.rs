@@ -41,8 +41,8 @@ pub async fn recovery_state(
 }
 
 /// Returns the state of the group's folder. A folder that is found to be outdated is moved aside as the "old
-/// copy", and the other nodes fill a new folder. If those nodes were lost before they had finished, the old
-/// copy can have the newer log. In that case, returns the state of the old copy instead.
+/// copy", and the other nodes fill a new folder. If those nodes were lost before the new folder was filled,
+/// the old copy can have a newer log than the new folder. In that case, returns the state of the old copy.
 async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::SurvivorState)> {
     let folder = ReplicaFolder::of(&group);
     folder.resume()?;
@@ -57,7 +57,8 @@ async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::S
 }
 
 /// Makes this node the only voter of its cluster. The node's state must still equal `accepted`, an earlier
-/// result of [`recovery_state`]. The next start skips the ids that lost nodes may have used.
+/// result of [`recovery_state`]. At its next start, the node skips the ids that the lost nodes may have
+/// assigned.
 pub async fn force_single_voter(
     config: &Config,
     accepted: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -78,7 +79,7 @@ pub async fn force_single_voter(
     Ok(())
 }
 
-/// Makes this node the only voter of the group, with the state in the folder of `accepted`.
+/// Makes this node the only voter of the group, and keeps the state that is in the folder `accepted.path`.
 async fn keep_alone(
     group: GroupConfig,
     accepted: &GroupConfig,
@@ -146,7 +147,8 @@ pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// Returns the last known addresses of other nodes at which a server of the cluster still answers.
+/// Tries the last known address of each other node, and returns the addresses at which a server is still
+/// running.
 pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     let (folder, credentials) = folder_of_node(config)?;
     let client = tls::join_client_config(public_key_fingerprint(&credentials.authority)?)?;
@@ -157,9 +159,10 @@ pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
 }
 
-/// Returns whether a server is running at `address`. A server counts as running even if it refuses the TLS
-/// handshake (for example, with an expired certificate) or is paused and does not answer. A closed connection
-/// counts as not running, because a proxy closes connections when no server is behind it.
+/// Returns whether a server is running at `address`. A server counts as running even if the TLS handshake
+/// fails (for example, because a certificate has expired), or if the server is paused and does not answer. If
+/// the other side just closes the connection, the server counts as not running, because a proxy closes
+/// connections when no server is behind it.
 async fn is_running(address: &NodeAddress, client: ClientConfig) -> bool {
     let connected = timeout(limits::CONNECT_TIMEOUT, connect_any(address)).await;
     let Ok(Ok(socket)) = connected else { return false };

@@ -1,7 +1,7 @@
 //! What a node reports about its data in the handshake: the generation (a counter that reveals old copies of
 //! the data folder), and the incarnation (an id) of each Raft group's folder. A node normally reads its last
 //! generation from the bucket. While the bucket is unavailable, the node learns its last generation from the
-//! other nodes.
+//! other nodes, which remember it from earlier handshakes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ mod tests {
         one.set_incarnation("mail", 70);
         other.heard(NodeId(1), one.statement_to(NodeId(2)));
         assert_eq!(other.incarnation(NodeId(1), "mail"), Some(70));
-        // The first node restarts with an old copy, and does not know its generation yet.
+        // Node 1 restarts with an old copy, and does not know its generation yet.
         let restarted = StatedData::default();
         other.heard(NodeId(1), restarted.statement_to(NodeId(2)));
         restarted.heard(NodeId(2), other.statement_to(NodeId(1)));

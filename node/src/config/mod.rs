@@ -3,8 +3,9 @@
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
 //! `outbound_route`, `bodies`, `standby`, `backup`, `search`, `push`, `reports`, `doctor`, `ldap`, `sql`,
-//! `oidc`, `opentelemetry`, `audit` and `trace` (the sections of the file), `load` (reads a file),
-//! `environment` (variables that replace settings), `validate` (ranges, combinations, warnings), `error`.
+//! `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to `trace` define the sections
+//! of the file), `load` (reads a file), `environment` (variables that replace settings), `validate` (ranges,
+//! combinations, warnings), `error`.
 
 mod acme;
 mod audit;

@@ -112,8 +112,9 @@ impl Config {
     }
 
     /// Returns the SRV name (RFC 6186, RFC 8314 §5.1) and port of each service that mail programs can use.
-    /// Each port is the standard port or the configured public port. It can differ from the listen port,
-    /// because a load balancer may map one to the other.
+    /// Each port is either the service's standard port or the port that is configured in the section
+    /// `public`. The returned port can differ from the listen port, because a load balancer may map one to
+    /// the other.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
         let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
         let services = [
@@ -133,8 +134,8 @@ impl Config {
         self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)
     }
 
-    /// Uses a standby's own copy of the bodies as the body store, after its region has become the primary
-    /// region.
+    /// Switches the body store to this standby's own copy of the bodies. Called after the standby's region
+    /// has become the primary region.
     pub fn use_own_bodies(&mut self) {
         if let Some(own) = &self.standby.bodies {
             let own = self.bodies.moved_to(own);

@@ -1,8 +1,8 @@
 //! `sterna demo`: starts a single server or a three-node cluster on loopback, with its own certificate and
 //! two accounts. The demo sends a message, then keeps the servers running so that the user can try them.
 //!
-//! Reading order: `run` starts `single` or `cluster`; the other modules support these two. `sterna probe`
-//! uses the demo's mail client.
+//! Reading order: `run` starts `single` or `cluster`; the other modules are helpers for `single` and
+//! `cluster`. `sterna probe` uses the demo's mail client.
 
 mod certificates;
 mod client;

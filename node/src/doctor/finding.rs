@@ -10,8 +10,8 @@ pub const SERVER: &str = "server";
 /// Name of the check of a host's addresses. The host's other checks depend on this check.
 pub(super) const ADDRESS: &str = "address";
 
-/// Name of the check that is reported if the server cannot determine a domain's required DNS records. No
-/// other check is then reported for that domain.
+/// Name of the check in the finding that is reported if the server cannot determine which DNS records a
+/// domain requires. That domain then has no other findings.
 pub const RECORDS: &str = "records";
 
 /// Number of hexadecimal digits in an id.
@@ -89,9 +89,10 @@ impl Finding {
         Self { cure: cure.into(), ..self }
     }
 
-    /// Derives the id from `values`, regardless of their order. Use this if the text does not contain what
-    /// was found, or if the text changes while the cause stays the same. In the state `Unknown` the values
-    /// are ignored, so all unknown results of a check have the same id.
+    /// Derives the id from `values`, regardless of their order. By default the id is derived from the
+    /// finding's text. Use this method if that text omits the value that was found, or if the text changes
+    /// while the cause stays the same. In the state `Unknown` the values are ignored, so all unknown results
+    /// of a check have the same id.
     pub(super) fn with_values<V: AsRef<[u8]>>(self, values: impl IntoIterator<Item = V>) -> Self {
         let values: Vec<V> = values.into_iter().filter(|_| self.state != State::Unknown).collect();
         let mut parts: Vec<&[u8]> = values.iter().map(AsRef::as_ref).collect();
@@ -101,8 +102,8 @@ impl Finding {
         Self { id, ..self }
     }
 
-    /// Derives the id from the text of an error, without its digits. The digits are removed because the error
-    /// about an expired certificate contains the current time.
+    /// Derives the id from the text of an error, with all digits removed. Otherwise the id would change with
+    /// each run, because the error about an expired certificate contains the current time.
     pub(super) fn with_error(self, reason: &str) -> Self {
         self.with_values([reason.replace(|one: char| one.is_ascii_digit(), "")])
     }

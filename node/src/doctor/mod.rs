@@ -6,8 +6,8 @@
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
 //! checks the state that the server reports, `machine` checks certificates, disk and clock, and `caa` checks
 //! whether certificates can be issued. [`Checker`] combines these checks. [`Doctor`] runs all checks and
-//! stores the result, `history` compares the result with the previous result, and `schedule` starts a run
-//! each day.
+//! stores the result, `history` compares that result with the result of the previous run, and `schedule`
+//! starts a run each day.
 
 mod blocklists;
 mod caa;

@@ -51,7 +51,8 @@ impl Doctor {
         Arc::new(Self { store, settings, node, lease, tally: parking_lot::Mutex::default() })
     }
 
-    /// Returns the stored results and acceptances.
+    /// Returns the store of results and acceptances. An acceptance records that an administrator has accepted
+    /// a finding.
     pub fn store(&self) -> &DoctorStore {
         &self.store
     }
@@ -89,11 +90,11 @@ impl Doctor {
         Ok(tally)
     }
 
-    /// Runs all checks. `previous` is the last run that the caller has seen. If the last stored run differs
-    /// from it, another run has finished in the meantime, and this call does nothing.
+    /// Runs all checks. `previous` is the last run that the caller has seen. If the store has a different
+    /// last run, another run has finished in the meantime, and this call does nothing.
     ///
-    /// `now` is the wall clock; `progress` receives the number of domains checked. Fails with `Overloaded`
-    /// while another run is in progress.
+    /// `now` is the current wall-clock time; `progress` receives the number of domains checked. Fails with
+    /// `Overloaded` while another run is in progress.
     pub async fn run(
         &self,
         installation: &dyn Installation,
@@ -167,7 +168,7 @@ impl Doctor {
     }
 
     /// Stores the findings about a subject. Logs each finding that has lasted long enough for an alert,
-    /// unless it is accepted.
+    /// unless an administrator has accepted that finding.
     async fn record(&self, subject: &str, found: &[Finding], accepted: &[Acceptance]) -> Result<()> {
         let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
         let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));

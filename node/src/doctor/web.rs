@@ -1,5 +1,5 @@
-//! Fetches what a domain serves by HTTPS, as other servers and mail programs do: its MTA-STS policy,
-//! autoconfig and autodiscover.
+//! Fetches the pages that a domain serves by HTTPS: its MTA-STS policy, autoconfig and autodiscover. The
+//! pages are fetched in the same way as other servers and mail programs fetch them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -71,8 +71,8 @@ impl WebClient<'_> {
     }
 
     /// Checks one page. Connects only to addresses of this installation, so that the owner of a domain cannot
-    /// direct the request elsewhere. Returns `None` for a name that does not resolve to this installation,
-    /// because the zone check already reports such a name.
+    /// direct the request elsewhere. Returns `None` if the page's host name does not resolve to this
+    /// installation, because the check of the domain's DNS records already reports that problem.
     async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
         let host = format!("{}.{domain}", page.label);
         let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;

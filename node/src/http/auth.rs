@@ -53,7 +53,7 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
 }
 
 /// Returns the HMAC of a nonce with the token as the key. The HMAC proves that the server knows the token,
-/// without revealing it.
+/// but does not reveal the token.
 ///
 /// The command line checks this proof before it sends the token. Otherwise any local user could obtain the
 /// token by listening on the server's port while the server is stopped.
@@ -70,8 +70,9 @@ pub(super) async fn prove(
     Json(ProofView { proof: proof(&token.0, &nonce) })
 }
 
-/// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1) against the admin token. Guards the routes that a
-/// backup region serves while the primary region does not answer. Accounts cannot log in to those routes.
+/// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1) against the admin token. This check protects the
+/// routes that a backup region serves while the primary region does not answer. Those routes accept only the
+/// admin token, not the login of an account.
 pub(super) async fn authorize(State(token): State<AdminToken>, request: Request, next: Next) -> Response {
     match bearer_token(request.headers()).is_some_and(|given| is_admin_token(given, &token.0)) {
         true => admit(Caller::Token, request, next).await,

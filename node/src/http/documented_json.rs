@@ -1,6 +1,7 @@
-//! Reads JSON by the rules of JSON Schema, to match the OpenAPI document. Serde differs from these rules in
-//! two ways. First, it accepts an array of field values in place of an object. Such an array would change its
-//! meaning when a field is added to the struct. Second, Serde refuses `1.0` as an integer.
+//! Reads JSON by the rules of JSON Schema, so that the API accepts what its OpenAPI document describes. Serde
+//! differs from these rules in two ways. First, it accepts an array of field values in place of an object.
+//! Such an array would change its meaning when a field is added to the struct. Second, Serde refuses `1.0` as
+//! an integer.
 
 use std::fmt;
 
@@ -19,7 +20,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for DocumentedJson<T> {
     }
 }
 
-/// Wraps each part of Serde's interface. Forwards all calls unchanged, except for
+/// A wrapper that implements each of Serde's deserialization traits. Forwards all calls unchanged, except for
 /// [`Deserializer::deserialize_struct`] and [`Visitor::visit_f64`].
 struct Documented<T>(T);
 

@@ -1,6 +1,6 @@
-//! The right of administrators to make changes that give them access to the mail of other accounts. A handler
-//! marks a use of the right for the audit log by returning the result of `access_mail` in `Marked`.
-//! `require_mail_access` only checks the right.
+//! The right of administrators to make changes that give them access to the mail of other accounts. To record
+//! a use of the right in the audit log, a handler calls `access_mail` and returns the result in `Marked`.
+//! `require_mail_access` checks the right, but records nothing.
 
 use axum::Extension;
 use axum::response::{IntoResponse, Response};
@@ -38,8 +38,8 @@ impl Caller {
         }
     }
 
-    /// Checks whether the caller may make a change to an account. `opening` names the field of the request
-    /// that would give access to the account's mail, if there is one. Users who have logged in with their
+    /// Checks whether the caller may make a change to an account. If a field of the request would give access
+    /// to the account's mail, `opening` is the name of that field. Users who have logged in with their
     /// password need no special right for their own account. A request with an account's token needs the
     /// right, even for the token's own account.
     pub(super) fn access_mail(&self, account: AccountId, opening: Option<&str>) -> ApiResult<MailAccess> {

@@ -1,12 +1,12 @@
-//! The HTTP port: the admin API, which the command line uses for everything, and the health checks. The
-//! monitoring port serves the health checks and the metrics.
+//! The HTTP port serves the health checks and the admin API. The command line sends all its requests to this
+//! API. The monitoring port serves the health checks and the metrics.
 //!
 //! Reading order: `types` (JSON types), `state`, `caller` and `mail_access` (rights of the caller), `session`
 //! (logins of accounts), `auth`, `documented_json`, `extract`, `entity_tag`, `error`, `problem`, `reply` and
 //! `progress` (requests and replies), `api` (handlers, one file per resource), `access` and `routes` (the
 //! table of all routes), `openapi` (the description of the routes), `health`, `metrics`, `router`, `audit`
-//! and `audit_log` (log each change with its author), `recorded_changes` (values before and after a change),
-//! `server` (connections).
+//! and `audit_log` (these two log each change with its author), `recorded_changes` (values before and after a
+//! change), `server` (connections).
 
 mod access;
 mod api;

@@ -51,10 +51,12 @@ impl Renewal {
         }
     }
 
-    /// Renews the certificate if at most a third of its lifetime is left. Also renews a certificate that is
-    /// not valid yet, unless the previous certificate is valid. Returns whether the certificate was renewed.
-    /// The replaced certificate is saved as a fallback: if the clock is ahead now and is corrected later, the
-    /// new certificate may not be valid yet.
+    /// Renews the certificate if at most a third of its lifetime is left. If the certificate is not valid
+    /// yet, switches to the previous certificate if that one is valid, and otherwise renews the certificate.
+    /// Returns whether the certificate was renewed.
+    ///
+    /// The replaced certificate is saved as a fallback. If this node's clock is ahead during the renewal and
+    /// is set back later, the new certificate may not be valid yet at that point.
     pub async fn renew_if_due(&self, now: Timestamp) -> anyhow::Result<bool> {
         self.use_previous_if_not_yet_valid(now)?;
         let current = self.live.current();

@@ -1,6 +1,7 @@
 //! Limits unauthenticated connections to the cluster port. The limit is needed because any client can connect
 //! and then send nothing. Above the limit, a new connection is still accepted, so that nodes can always
-//! connect. To make room, the IP address with the most connections loses its oldest connection.
+//! connect. To make room, the oldest connection from the source with the most connections is evicted. A
+//! source is an IPv4 address or an IPv6 /64.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;

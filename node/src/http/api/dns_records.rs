@@ -64,15 +64,16 @@ pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResu
         records.push(record(format!("_mta-sts.{}", name.0), "TXT", text));
         records.push(record(format!("mta-sts.{}", name.0), "CNAME", format!("{}.", hosts.primary[0])));
     }
-    // Delivery reports have no envelope sender, so SPF checks the host name instead (RFC 7208 §2.4). If the
-    // host name is itself a domain of this installation, that domain's records already include SPF.
+    // Delivery reports have no envelope sender, so the receiver checks SPF for this server's host name
+    // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
+    // this installation, that domain's records already include SPF.
     if admin.directory.domain(&admin.host_name).await?.is_none() {
         records.push(record(admin.host_name.to_string(), "TXT", spf("a", &admin.public_addresses)));
     }
     Ok(Json(records))
 }
 
-/// Returns the records for `name`, which is the domain's own name or an alias of it.
+/// Returns the records for `name`, which is either the domain's own name or one of the domain's aliases.
 fn records(domain: &Domain, name: &DomainName, hosts: &MailHosts, addresses: &[Network]) -> Vec<DnsRecord> {
     let mx = |preference, host| record(name.to_string(), "MX", format!("{preference} {host}."));
     let mut records: Vec<DnsRecord> = hosts.primary.iter().map(|host| mx(10, host)).collect();
@@ -118,7 +119,8 @@ fn spf(mechanism: &str, addresses: &[Network]) -> String {
 }
 
 /// Returns the records by which mail programs find their settings: one CNAME for Thunderbird, one CNAME for
-/// Outlook, and an SRV record. Outlook uses the SRV record if the certificate does not cover the CNAME names.
+/// Outlook, and an SRV record. Outlook uses the SRV record if this server's certificate is not valid for the
+/// names of the CNAME records.
 fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
     [
         record(format!("autoconfig.{name}"), "CNAME", format!("{host}.")),

@@ -1,4 +1,5 @@
-//! Searches in lists of the directory, with a limit on the number of records that one request reads.
+//! Searches the lists that the directory stores, such as its domains or aliases. One request reads only a
+//! limited number of records.
 
 use sterna_storage::Result;
 use sterna_storage::directory::Page;
@@ -23,8 +24,8 @@ impl SearchText {
     }
 }
 
-/// Returns a page of the items that `is_selected` accepts. The page ends early if the search has skipped
-/// many items.
+/// Returns a page of the items that `is_selected` accepts. The search reads a limited number of items, so the
+/// page may be short or empty although more pages follow.
 ///
 /// `read` takes a cursor and a limit, and returns the unfiltered items that follow the cursor. `cursor`
 /// returns the cursor for an item, so that the next read continues after that item.

@@ -20,8 +20,9 @@ const EXTERNAL_PASSWORD: &str = "this server does not store the password of this
     change it in your organization's directory, or ask an administrator";
 
 /// Changes the password of an account after checking the current one. Ends all other sessions of the account.
-/// Refuses an account that has its password in LDAP or SQL. A local password would override the external
-/// password, and would keep working after the user is disabled in the external directory.
+/// Refuses an account that has its password in LDAP or SQL. For such an account, a local password would
+/// override the external password, and would keep working after the user is disabled in the external
+/// directory.
 pub(in crate::http) async fn change(
     admin: Context,
     caller: Caller,
@@ -44,8 +45,8 @@ pub(in crate::http) async fn change(
     })?;
     let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
-        // Checks again: an administrator may have removed the local password in the meantime, so that the
-        // LDAP or SQL password now applies.
+        // Check again for an external password: an administrator may have removed the local password in the
+        // meantime, so that the LDAP or SQL password now applies.
         if admin.authenticator.has_external_password(account) {
             return Err(Error::Invalid(EXTERNAL_PASSWORD.into()));
         }

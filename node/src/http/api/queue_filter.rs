@@ -172,9 +172,9 @@ async fn redirect_one(
     Ok(())
 }
 
-/// Applies the change to one message, and returns whether the message was changed. Nothing changes in these
-/// cases: the message has been delivered meanwhile; the change is a retry and the message is on hold; the
-/// change is a redirect and the message is being delivered.
+/// Applies the change to one message, and returns whether the message was changed. A message that has been
+/// delivered in the meantime is not changed. A retry also skips a message that is on hold, and a redirect
+/// skips a message that is being delivered.
 async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
     let changed = match change {
         Change::Action(action) => queue::carry_out(admin, *action, id).await,

@@ -19,8 +19,8 @@ use crate::imap::response::{CommandResult, StatusResponse};
 use crate::limits;
 
 /// Adding messages to a cached column means copying the whole column. That is not worthwhile for a command
-/// that needs few messages. So a command updates the cached column only if the number of messages that it
-/// needs is at least the column's length divided by `MIN_SHARE`.
+/// that needs few messages. So a command updates the cached column only if the command needs at least
+/// 1/`MIN_SHARE` as many messages as the column contains.
 const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.
@@ -50,8 +50,8 @@ struct Extension {
 }
 
 impl ColumnLoader<'_> {
-    /// Returns a column of each kind, and the memory reservation for newly built columns. Reports the
-    /// progress to the client of `call`.
+    /// Returns one column for each entry of `kinds`, and the memory reservation for newly built columns. If
+    /// `call` is given, reports the progress to the client.
     pub(super) async fn load(
         &self,
         mut call: Option<&mut CommandContext<'_>>,
@@ -133,12 +133,13 @@ impl ColumnLoader<'_> {
         }
         let mut parsed = Vec::with_capacity(stored.len());
         for (message, record, summary) in &stored {
-            // Reading data that is already in memory never yields, so yield to the node's other sessions
-            // here.
+            // The task never yields while it reads data that is already in memory. Yield explicitly here, so
+            // that the node's other sessions can run.
             tokio::task::consume_budget().await;
             parsed.push((*message, *record, summary.as_ref().map(LoadedSummary::get).transpose()?));
         }
-        // Summaries of older releases lack the references, which must then be read from the header.
+        // Summaries that an older release wrote lack the message ids of the References field. These ids must
+        // then be read from the message's header.
         let needs_references = columns.iter().any(|column| column.key.kind == ColumnKind::Thread);
         let is_old = |summary: &Summary<'_>| needs_references && summary.references.is_none();
         let old = parsed.iter().filter(|(_, _, summary)| summary.as_ref().is_some_and(is_old));
@@ -173,7 +174,8 @@ impl ColumnLoader<'_> {
         }
         let (known, messages) = (self.known.clone(), base.len() + added.len());
         let merged = offloaded(messages, move || {
-            // Another session may have added messages that this client does not know yet.
+            // Keep the UIDs from `uid_next` on: another session may have added messages to the column that
+            // this session's client does not know yet.
             let keep = |uid: Uid| uid.get() >= known.uid_next || known.by_uid(uid).is_some();
             Arc::new(base.merged(keep, &added, matches!(key.kind, ColumnKind::Sort(_))))
         });
