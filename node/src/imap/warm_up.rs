@@ -25,6 +25,7 @@ pub async fn warm_up(context: &ImapContext) -> bool {
     let mut buffer = Vec::new();
     let out = Output::discarding(&mut buffer);
     let mut call = CommandContext { session: &mut session, context, out, tag: "a" };
-    // Commands of clients run inside a span, so the code for spans is loaded too.
+    // The commands of real clients run inside a span. This command does the same, so that the code for spans
+    // is loaded too.
     dispatch::run(&mut call, command).instrument(Span::none()).await.is_ok()
 }

@@ -1,6 +1,7 @@
 //! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that these methods read from stored
-//! files count towards the request's response size limit, so a short request cannot cause much work. Data
-//! that the request itself contains is not counted, because the request size limit already applies to it.
+//! files (blobs) count towards the size limit of the response. This keeps a short request from causing much
+//! work. Data that the request itself contains is not counted, because the request size limit already applies
+//! to it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -77,8 +78,9 @@ pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
 /// Sorts the objects so that each one comes after the objects that it refers to (RFC 8620 §5.3).
 fn in_order(mut left: Map<String, Value>) -> Vec<(String, Value)> {
     let mut sorted = Vec::with_capacity(left.len());
-    // A depth-first search. A stack entry without a value has not been visited yet. An entry with a value
-    // waits on the stack until all objects that it refers to have been output.
+    // A depth-first search. A stack entry `(name, None)` has not been visited yet. An entry
+    // `(name, Some(object))` stays on the stack until all objects that it refers to have been added to
+    // `sorted`.
     let mut stack: Vec<(String, Option<Value>)> =
         left.keys().rev().map(|name| (name.clone(), None)).collect();
     while let Some((name, visited)) = stack.pop() {
@@ -145,7 +147,8 @@ struct Selected {
 }
 
 /// Reads a range of a file, given as offset and length. Returns `None` if the file does not exist. Usually
-/// only that range is read from the store. A transfer-encoded part of a message must be read in full.
+/// only the requested range is read from the store. But if the file is a transfer-encoded part of a message,
+/// the whole part must be read.
 async fn load(
     request: &Request<'_>,
     id: &str,

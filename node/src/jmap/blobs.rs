@@ -101,7 +101,7 @@ pub(super) enum Blob {
 pub(super) struct BlobReader<'c> {
     pub(super) context: &'c ImapContext,
     pub(super) account: AccountId,
-    /// Identifiers of the objects that the request has created, by creation id.
+    /// Maps each creation id to the identifier of the object that the request has created under that id.
     pub(super) created: &'c HashMap<String, String>,
 }
 
@@ -213,7 +213,7 @@ impl Blob {
         }
     }
 
-    /// Streams the file. Returns once its first octets are loaded.
+    /// Returns a stream of the file's content. The call waits until the first octets of the file are loaded.
     pub(super) async fn stream(self, context: &ImapContext) -> Result<BoxStream<'static, Result<Bytes>>> {
         let (reader, range, decoder) = match self {
             Self::Loaded { octets, held } => {

@@ -76,8 +76,8 @@ struct ValueOptions {
 }
 
 impl EmailProperties {
-    /// Parses the requested properties. `with_metadata` says whether the default properties include the
-    /// metadata.
+    /// Parses the requested properties. If the client names no properties, a default list applies.
+    /// `with_metadata` says whether that list includes the properties in `METADATA`.
     pub(super) fn new(arguments: PropertyArguments, with_metadata: bool) -> MethodResult<Self> {
         let usual = || {
             let metadata = METADATA.iter().filter(|_| with_metadata);
@@ -106,7 +106,8 @@ impl EmailProperties {
         Ok(Self { metadata, content, headers, parts, values })
     }
 
-    /// Returns whether the summary is needed, which is the case for content, header fields and `threadId`.
+    /// Returns whether the summary is needed, which is the case if the client requests a content property, a
+    /// header field or `threadId`.
     pub(super) fn needs_summary(&self) -> bool {
         !self.content.is_empty()
             || !self.headers.is_empty()
@@ -142,8 +143,8 @@ pub(super) enum MessageOctets<'m> {
 }
 
 impl MessageOctets<'_> {
-    /// Reads a range of the message. The range uses the parser's offsets, which do not count the local
-    /// header.
+    /// Reads a range of the message. The offsets in `range` come from the MIME parser, so they are relative
+    /// to the end of the local header.
     async fn read(&self, range: &Range<u64>, max_octets: u64) -> Result<Bytes> {
         let end = range.end.min(range.start + max_octets);
         match self {
@@ -242,9 +243,10 @@ impl MessageView<'_> {
         Ok(())
     }
 
-    /// Returns the identifiers in the References field, as stored in the summary. If that field is missing,
-    /// the summary has the first identifier of In-Reply-To instead. This fallback suits a client that
-    /// composes a reply, because RFC 5322 §3.6.4 builds the reply's References field in the same way.
+    /// Returns the identifiers in the References field, as stored in the summary. If the message has no
+    /// References field, the summary stores the first identifier of In-Reply-To in its place. This fallback
+    /// suits a client that composes a reply, because RFC 5322 §3.6.4 specifies the same fallback for the
+    /// reply's References field.
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();

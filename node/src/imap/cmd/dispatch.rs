@@ -14,8 +14,9 @@ use crate::imap::session::selected::Expunges;
 
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
-// The future is boxed for two reasons. First, an idle connection needs no memory for it. Second, all callers
-// share one copy of the machine code, so `warm_up` pages in the same code that later runs for clients.
+// The future is boxed for two reasons. First, an idle connection then needs no memory for the future. Second,
+// all callers share one copy of the machine code, so `warm_up` pages in the same code that later runs for
+// clients.
 #[inline(never)]
 pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
     Box::pin(run_with_updates(call, command))
@@ -41,8 +42,8 @@ async fn run_with_updates(call: &mut CommandContext<'_>, command: Command) -> Co
 }
 
 /// Returns which updates of the mailbox are sent after the command; `None` means that no updates are sent.
-/// The UID forms of FETCH, STORE and the search commands get no EXPUNGE responses. RFC 9051 §7.5.1 would
-/// allow these responses, but pipelining clients do not expect them.
+/// FETCH, STORE and the search commands get no EXPUNGE responses, not even in their UID forms.
+/// RFC 9051 §7.5.1 would allow these responses for the UID forms, but pipelining clients do not expect them.
 fn updates_after(command: &Command) -> Option<Expunges> {
     match command {
         // These commands send the updates themselves, or change which mailbox is open.

@@ -5,9 +5,10 @@ use std::fmt::Write as _;
 pub(super) use sterna_gateway::message::mailbox_id as mailbox;
 use sterna_storage::mailstore::MessageMetadata;
 
-/// Returns the EMAILID. Copying a message keeps its id. Messages that differ in any immutable property have
-/// different ids. For example, when one mail is delivered to two recipients, the two messages share a body,
-/// but have different ids because their local headers differ.
+/// Returns the EMAILID. A copy of a message has the same id as the original. Messages that differ in any
+/// immutable property have different ids. For example, when one mail is delivered to two recipients, the two
+/// messages share a body, but have different ids because their local headers differ. The local header
+/// consists of the fields that delivery prepends for each recipient.
 pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
     let mut id = String::from("M");
     hex(&mut id, &email_octets(record, local_header));
@@ -25,7 +26,7 @@ pub(crate) fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8
     octets
 }
 
-/// Returns the part of the EMAILID that the record alone determines.
+/// Returns the start of the EMAILID: the part that can be computed from the record, without the local header.
 pub(super) fn prefix(record: &MessageMetadata) -> String {
     let mut id = String::from("M");
     hex(&mut id, &record.body.0);

@@ -1,8 +1,8 @@
-//! Evaluates search keys on the cheapest data first. The order is: the in-memory view of the mailbox,
-//! precomputed columns, and then the message's metadata record, summary, header and text.
+//! Evaluates search keys, starting with the data that is cheapest to load. The order is: the in-memory view
+//! of the mailbox, precomputed columns, and then the message's metadata record, summary, header and text.
 //!
-//! A key is undecided until the data that it needs is loaded. Loading stops as soon as the keys that are
-//! already decided determine whether the message matches.
+//! A key is undecided until the data that it needs is loaded. Loading stops as soon as it is known whether
+//! the message matches, even if some keys are still undecided.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,7 +86,7 @@ pub(super) struct CompiledSearch {
     pub(super) key: Key,
     pub(super) fields: Vec<FieldKey>,
     pub(super) texts: Vec<TextKey>,
-    /// Whether any key needs the summary. Keys that search the message's text are not counted here.
+    /// Whether any key needs the summary. `TEXT` and `BODY` keys do not set this field.
     pub(super) summaries: bool,
     /// Whether any key needs the message's header.
     pub(super) headers: bool,
@@ -104,8 +104,8 @@ impl CompiledSearch {
         Self { key: Key::All, fields: Vec::new(), texts: Vec::new(), summaries: false, headers: false }
     }
 
-    /// Compiles a search for a text in the header fields called `name`, which is in lower case. An empty text
-    /// matches every such field.
+    /// Compiles a search for a text in the header fields called `name`, which is in lower case. If the text
+    /// is empty, every message that has such a field matches.
     pub(super) fn in_field(name: &str, text: &str) -> Self {
         let mut compiled = Self::all();
         compiled.key = compiled.header(name, Needle::new(text), text.is_empty());
@@ -165,9 +165,9 @@ impl CompiledSearch {
         }
     }
 
-    /// Evaluates the search for one message. `values` are the message's column values. `texts` are the index
-    /// results, if the index covers the message. Adds the message to `found` if it matches, and to
-    /// `undecided` if more data is needed.
+    /// Evaluates the search for one message. `values` are the message's column values. If the full-text index
+    /// covers the message, `texts` contains the index's result for each text key. Adds the message to `found`
+    /// if it matches, and to `undecided` if more data is needed.
     pub(super) fn decide(
         &self,
         message: MessageEntry<'_>,
@@ -201,7 +201,8 @@ impl CompiledSearch {
             _ => return self.field(name, needle),
         };
         if is_empty {
-            // The envelope does not always show whether the field exists.
+            // An empty text asks whether the field exists. The envelope does not always show that, so the
+            // header is searched.
             return self.field(name, needle);
         }
         self.summaries = true;
@@ -220,7 +221,7 @@ impl CompiledSearch {
     }
 }
 
-/// The value of a message in a column.
+/// The kind of a column, and the value that this column has for one message.
 pub(super) type ColumnValue<'c> = (ColumnKind, &'c [u8]);
 
 /// The data that has been loaded for one message so far.

@@ -1,5 +1,5 @@
-//! Sections and partials of a message for FETCH (RFC 9051 §6.4.5), streamed in pieces from the body store to
-//! the client, so that large messages are never in memory as a whole.
+//! Sections and partials (octet ranges) of a message for FETCH (RFC 9051 §6.4.5). They are streamed in pieces
+//! from the body store to the client, so that a large message is never in memory as a whole.
 
 use std::ops::Range;
 use std::pin::pin;
@@ -22,7 +22,7 @@ pub(super) enum Content {
     Absent,
     /// A range of the stored message.
     Octets(Range<u64>),
-    /// Octets generated from a header.
+    /// The header fields that `HEADER.FIELDS` or `HEADER.FIELDS.NOT` has selected.
     Generated(Vec<u8>),
 }
 
@@ -59,9 +59,10 @@ pub(super) async fn find(
     Ok(Content::Octets(range))
 }
 
-/// Writes a section as the value of a FETCH item. With a partial, writes only the requested range. The item's
-/// name is already written, except for the offset of the partial. If this function returns
-/// `CommandError::Refused`, nothing was sent, and the caller removes what was added to the buffer.
+/// Writes a section as the value of a FETCH item. With a partial, writes only the requested range. The caller
+/// has already written the item's name; this function appends the offset of the partial to that name. If this
+/// function returns `CommandError::Refused`, nothing was sent, and the caller must remove the incomplete item
+/// from the output buffer.
 pub(super) async fn write(
     call: &mut CommandContext<'_>,
     content: Content,

@@ -34,7 +34,7 @@ pub fn command(octets: &[u8]) -> Tagged {
     Tagged { tag: Some(tag), command, known }
 }
 
-/// Parses the tag alone, for replies to commands that are not complete yet.
+/// Parses only the tag. The server needs the tag to reply to a command that it has not received completely.
 pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
     let octets = cursor.take_while(|byte| is_astring_char(byte) && byte != b'+');
     if octets.is_empty() || octets.len() > limits::IMAP_TAG_OCTETS || cursor.peek() != Some(b' ') {
@@ -44,9 +44,10 @@ pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
     Ok(String::from_utf8_lossy(octets).into_owned())
 }
 
-/// Parses an APPEND or REPLACE up to a literal that starts at the end of `line`. Returns `None` for any other
-/// command. Otherwise returns the tag and the parsed arguments. If the literal holds the mailbox name instead
-/// of a message, the arguments are not complete yet, and `Ok(None)` takes their place.
+/// Parses an APPEND or REPLACE as far as the literal that is announced at the end of `line`. Returns `None`
+/// for any other command. Otherwise returns the tag and the parsed arguments. If the literal holds the
+/// mailbox name instead of a message, the arguments are not complete yet, and the tag is returned with
+/// `Ok(None)`.
 pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
     let mut cursor = Cursor::new(line);
     let tag = tag(&mut cursor).ok()?;

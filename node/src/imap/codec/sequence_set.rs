@@ -42,9 +42,9 @@ pub enum SequenceSet {
 }
 
 impl SequenceSet {
-    /// Resolves the ranges to a set, with `last` for `*`. `$` resolves to an empty set. In an empty mailbox
-    /// `last` is 0, and ranges with `*` are empty. The result is a `UidSet` even if the numbers are message
-    /// sequence numbers.
+    /// Resolves the ranges to a set, and substitutes `last` for `*`. The saved result `$` resolves to an
+    /// empty set. In an empty mailbox `last` is 0, and ranges with `*` are empty. The result is a `UidSet`
+    /// even if the numbers are message sequence numbers.
     pub fn resolve(&self, last: u32) -> UidSet {
         let Self::Ranges(ranges) = self else { return UidSet::new() };
         let is_open = |(first, second): &&(SequenceNumber, SequenceNumber)| {
@@ -75,8 +75,8 @@ impl SequenceSet {
     }
 
     /// Returns whether every number is in `1..=last`. In an empty mailbox, ranges with `*` are valid and
-    /// empty. RFC 9051 §9 `seq-number` would reject them, but clients send `1:*` for every mailbox that they
-    /// open.
+    /// empty. By RFC 9051 §9 `seq-number` the server should reject such ranges, but clients send `1:*` for
+    /// every mailbox that they open.
     pub fn is_within(&self, last: u32) -> bool {
         let Self::Ranges(ranges) = self else { return true };
         if last == 0 {

@@ -1,4 +1,5 @@
-//! A column: one value, such as the subject, for each of many messages, in the order of their UIDs.
+//! A column stores one property, such as the subject, for many messages. The values are ordered by the UIDs
+//! of the messages.
 
 use std::ops::Range;
 
@@ -85,7 +86,8 @@ impl Column {
         merged.values.reserve_exact(self.values.len() + added.values.len());
         let mut kept = (0..self.len()).filter(|at| keep(self.uids[*at])).peekable();
         let mut new = (0..added.len()).peekable();
-        // The former rank and the new position of each message. An unranked message gets `u32::MAX`.
+        // For each message, its rank before the merge and its position in the merged column. An unranked
+        // message gets `u32::MAX`.
         let mut order = Vec::new();
         loop {
             let is_next = |at: &usize| new.peek().is_none_or(|new| self.uids[*at] < added.uids[*new]);
@@ -107,8 +109,9 @@ impl Column {
 
     fn ranks_from(&self, mut order: Vec<(u32, u32)>) -> Vec<u32> {
         let value = |(_, at): &(u32, u32)| self.value(*at as usize);
-        // Sort by former rank first, which is cheap. In the following sort by value, the messages that had a
-        // rank are then already in order, so each of them is compared only once.
+        // Sort by former rank first, which is cheap. That puts the messages that had a rank in the order of
+        // their values. The second sort, by value, recognizes this sorted run, and compares each message in
+        // it only once.
         order.sort_unstable();
         order.sort_by(|left, right| value(left).cmp(value(right)));
         let mut ranks = vec![0; order.len()];

@@ -1,5 +1,5 @@
 //! The values by which SEARCH, SORT and THREAD compare the messages of a mailbox. Messages never change, so a
-//! node keeps these values in memory, and later commands read only the messages that are new.
+//! node can cache these values in memory. Later commands then read only the messages that the cache lacks.
 //!
 //! In reading order: `kind` (the kinds of values), `column` (the values of one kind for many messages),
 //! `cache` (columns kept in memory).

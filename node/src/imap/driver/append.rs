@@ -1,6 +1,6 @@
 //! Receives the messages of APPEND and REPLACE. The command is checked before the client sends each message.
-//! The message is read into memory, which counts against the node's memory budget. Bare LFs are replaced by
-//! CR LF, except in a literal8. Finally, all messages are passed to `cmd::append`.
+//! Each message is read into memory, and counts against the node's memory budget. Bare LFs are replaced by CR
+//! LF, except in a literal8. Finally, all messages are passed to `cmd::append`.
 
 use std::collections::VecDeque;
 
@@ -41,12 +41,14 @@ impl ImapConnection {
     ) -> Result<(), CloseReason> {
         self.check_account().await?;
         let mut options = head.options.clone();
-        // `held` keeps a reservation for the memory that each message still uses after `stage`.
+        // `held` has one reservation per message, for the memory that the message still uses after `stage`
+        // has stored its body.
         let (mut messages, mut held, mut octets) = (Vec::new(), Vec::new(), 0);
         let mut queued = VecDeque::new();
         loop {
             queued.extend(std::mem::take(&mut options.following));
-            // The literal belongs to the last message of its line.
+            // One line can contain several messages that consist only of URLs. A literal at the end of the
+            // line belongs to the last message on that line.
             let own_literal = literal.filter(|_| queued.is_empty());
             let admitted = match self.session.state() {
                 State::NotAuthenticated => Err(StatusResponse::bad("Log in first").into()),
@@ -180,8 +182,8 @@ impl ImapConnection {
         Ok(Next::Refused(status))
     }
 
-    /// Reads the literal. Memory is reserved as octets arrive, not for the announced size. If there is not
-    /// enough memory, the rest of the literal is read and dropped.
+    /// Reads the literal. Memory is reserved step by step as the octets arrive, not in advance for the
+    /// announced size. If there is not enough memory, the rest of the literal is read and dropped.
     pub(super) async fn receive(
         &mut self,
         literal: LiteralHead,
@@ -208,10 +210,10 @@ impl ImapConnection {
             message.extend_from_slice(&self.input[..here]);
             self.input.advance(here);
         }
-        // Messages are stored without NUL, because FETCH `BODY[]` cannot return it (RFC 9051 §9, `CHAR8`).
-        // In a literal8, a NUL is part of an attachment and cannot be removed, so the message is refused.
-        // In an ordinary literal, a NUL has no meaning (RFC 7103 §7.6). It is removed, so that old messages
-        // can be migrated.
+        // Messages are stored without NUL, because FETCH `BODY[]` cannot return it (RFC 9051 §9, `CHAR8`). In
+        // a literal8, a NUL is part of an attachment and cannot be removed, so the message is refused. In an
+        // ordinary literal, a NUL has no meaning (RFC 7103 §7.6). Such a NUL is removed, so that old messages
+        // that contain one can be migrated to this server.
         if literal.binary && message.contains(&0) {
             let why = "Messages with NUL are not kept: encode them in base64";
             return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));

@@ -1,4 +1,5 @@
-//! Receives a message that a client composes from texts and parts of stored messages (CATENATE, RFC 4469).
+//! Receives a message that a client composes from literal texts and from parts of stored messages (CATENATE,
+//! RFC 4469).
 
 use bytes::Bytes;
 use sterna_gateway::net::Reservation;
@@ -19,9 +20,10 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 pub(super) type Refusal = CommandError;
 
 impl ImapConnection {
-    /// Receives the parts of the message. Takes the URLs that precede the first TEXT part out of `options`.
-    /// `literal` is the announcement of that TEXT part, or `None` if the message has no TEXT part. `next` is
-    /// what follows a message without a TEXT part; for other messages it must be `Next::End`.
+    /// Receives the parts of the message. `options` contains the URLs that precede the first TEXT part; this
+    /// function removes them from `options`. `literal` is the announcement of that TEXT part, or `None` if
+    /// the message has no TEXT part. If the message has no TEXT part, `next` is what follows the message in
+    /// the command. Otherwise `next` must be `Next::End`.
     pub(super) async fn compose(
         &mut self,
         tag: &str,
@@ -99,7 +101,8 @@ impl ImapConnection {
     }
 
     /// Reads and drops the rest of the command, starting at a literal that was not accepted. If the literal
-    /// is synchronizing, there is nothing to read: the client sends no more of the command without a `+`.
+    /// is synchronizing, there is nothing to read: the client sends the rest of the command only after a
+    /// continuation request (`+`).
     pub(super) async fn skip_parts(&mut self, literal: Option<LiteralHead>) -> Result<(), CloseReason> {
         match literal.filter(|literal| !literal.synchronizing) {
             Some(literal) => {

@@ -1,6 +1,6 @@
 //! IDLE (RFC 9051 §6.3.13): reports mailbox changes as they happen. An idle connection holds no buffers, and
 //! only remembers which snapshot of the mailbox its client knows. While nothing changes, a periodic
-//! `* OK Still here` signals to both sides and to the routers between them that the connection is alive.
+//! `* OK Still here` shows the client, the server and any routers between them that the connection is alive.
 
 use std::time::Duration;
 
@@ -33,8 +33,8 @@ impl ImapConnection {
         loop {
             self.check_account().await?;
             if rights.is_none() && self.is_in_shared_mailbox() {
-                // The watch is set before the rights are read again below, so that no change is missed. The
-                // future is boxed to keep idle tasks small.
+                // The watch is set before `tell_changes` reads the rights again below, so that no change of
+                // the rights is missed. The future is boxed to keep idle tasks small.
                 rights = Box::pin(self.watch_rights()).await;
             }
             if let Some(line) = self.line_at_hand()? {
@@ -122,7 +122,7 @@ impl ImapConnection {
     }
 }
 
-/// Waits until the watch completes, and removes it. Waits forever if there is no watch.
+/// Waits until the watch completes, and then sets `watch` to `None`. Waits forever if there is no watch.
 async fn rights_changed(watch: &mut Option<Watch>) {
     match watch {
         Some(changed) => {
