@@ -50,7 +50,7 @@ pub struct SubjectFindings {
 /// The result of one check, with its history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredFinding {
-    /// Identifies the finding. Equal results have the same id.
+    /// Identifies the finding. A check that gives the same result in a later run gets the same id.
     pub id: String,
     /// What was checked.
     pub check: String,
@@ -147,7 +147,7 @@ impl DoctorStore {
         Ok(stored.map(|stored| stored.findings).unwrap_or_default())
     }
 
-    /// Returns the findings of up to `limit` subjects, in the order of their names.
+    /// Returns the findings of up to `limit` subjects, ordered by subject name.
     pub async fn subjects(&self, after: Option<&str>, limit: usize) -> Result<Vec<SubjectFindings>> {
         self.page(FINDINGS, after, limit).await
     }

@@ -1,4 +1,4 @@
-//! Gives an account another address in its domain. The old address becomes an alias, so that mail sent to it
+//! Changes an account's address within its domain. The old address becomes an alias, so that mail sent to it
 //! still arrives.
 
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use crate::kv::{RangeOptions, Transaction};
 use crate::types::{AccountId, Address};
 use crate::{Error, Result, limits};
 
-/// Value of [`keys::former_address`] while groups may still contain the old address.
+/// Value stored under [`keys::former_address`] until the old address has been replaced in all groups.
 const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
     /// be an alias that has this account as its only target. Fails with `Exists` if the new address is in use
-    /// in any other way, and with `Invalid` if it is in another domain. After an interruption, repeating the
-    /// call completes the rename.
+    /// in any other way, and with `Invalid` if it is in a different domain than the old address. If the call
+    /// is interrupted, repeating it completes the rename.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {
@@ -47,7 +47,8 @@ impl Directory {
         if old.lookup_key() == new.lookup_key() {
             return Ok(account);
         }
-        // If this key is missing, the old address is an ordinary alias and not the result of a rename.
+        // If the key `former` is missing, the old address is an ordinary alias and not the result of a
+        // rename.
         let (former, database) = (keys::former_address(account.id, &old), &self.shared.database);
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {

@@ -1,4 +1,5 @@
-//! Resolves an address to its recipients. Detects loops, and limits the number of addresses and levels.
+//! Resolves an address to its recipients. Detects loops, and limits both the number of addresses and the
+//! nesting depth of aliases and forwards.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -28,8 +29,8 @@ pub enum Resolution {
         /// Accounts of this directory, each once, in the order in which they were found.
         accounts: Vec<Arc<Account>>,
         /// Addresses to which the queue sends the message, without duplicates. The list contains external
-        /// addresses and the addresses of `groups`. If the resolved address is in a relay domain, the list
-        /// contains that address too. The queue expands each group to its members.
+        /// addresses and the addresses of `groups`. It also contains recipients in relay domains, which have
+        /// their mailboxes on another server. The queue expands each group to its members.
         forwards: Vec<Address>,
         /// Groups among `forwards`.
         groups: Vec<Arc<AddressGroup>>,
@@ -67,8 +68,8 @@ enum ExpansionStep {
     Group(Arc<AddressGroup>),
     /// The address of a group's owners, which receives the group's delivery reports.
     Owners(Arc<AddressGroup>),
-    /// `postmaster` or `abuse` without an account or alias of its own. Holds the address that receives the
-    /// mail instead.
+    /// `postmaster` or `abuse` without an account or alias of its own. Holds the address that receives mail
+    /// to this role address.
     Role(Address),
     CatchAll(Address),
     /// A recipient with a mailbox on the server to which the domain relays.
@@ -82,9 +83,9 @@ pub fn is_role(local_part: &str) -> bool {
 }
 
 impl Directory {
-    /// Resolves an address. Follows nested aliases, alias domains and forwards. Also handles details after
-    /// `+`, catch-alls, the owner addresses of groups, and the role addresses `postmaster` and `abuse` of
-    /// every domain. Does not expand groups to their members.
+    /// Resolves an address. Follows nested aliases, alias domains and forwards. Also handles subaddresses
+    /// (`user+detail`), catch-alls, the owner addresses of groups, and the role addresses `postmaster` and
+    /// `abuse` of every domain. Does not expand groups to their members.
     ///
     /// Fails with `Unavailable` if:
     /// - the expansion exceeds [`limits::EXPANSION_RECIPIENTS`] or [`limits::EXPANSION_DEPTH`],
@@ -115,9 +116,9 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Returns whether the account may use the address as sender. It may use its own address (also with a
-    /// detail or in an alias domain) and any alias that delivers to it. A catch-all and the forwards of other
-    /// accounts do not count.
+    /// Returns whether the account may use the address as sender. An account may use its own address (also
+    /// with a `+detail` or in an alias domain) and any alias that delivers to the account. It may not use an
+    /// address that reaches it only through a catch-all or another account's forward.
     pub async fn may_send_as(&self, account: AccountId, address: &Address) -> Result<bool> {
         let lookup = self.lookup();
         let found = lookup.delivers_to(account, address).await?.then_some(());
@@ -127,7 +128,8 @@ impl Directory {
 
 impl Lookup<'_> {
     /// Fails if the address was not found and the answer came from the local replica, which may be stale.
-    /// Only the final result is checked, because most lookups during an expansion find nothing anyway.
+    /// Only the final result is checked, because it is normal for individual lookups during an expansion to
+    /// find nothing.
     fn judge(&self, found: Resolution) -> Result<Resolution> {
         match found {
             Resolution::Unknown if !self.is_current() => Err(cut_off()),
@@ -228,8 +230,8 @@ impl Lookup<'_> {
         {
             return Ok(ExpansionStep::Owners(group));
         }
-        // In a relay domain without a contact, role addresses are relayed even if they are not listed as
-        // recipients. The other server must accept them (RFC 5321 §4.5.1).
+        // If a relay domain has no contact address, its role addresses are relayed even if they are not
+        // listed as recipients. The server to which the domain relays must accept them (RFC 5321 §4.5.1).
         let is_role = is_role(local_part);
         if let Some(relay) = &domain.relay
             && (relay.any_recipient || (is_role && domain.contact.is_none()))
@@ -282,8 +284,8 @@ impl Lookup<'_> {
         Err(nobody(domain.name.as_str()))
     }
 
-    /// Returns whether mail to the address reaches any recipient. The check ignores role addresses and
-    /// catch-alls, because they may lead back to this address.
+    /// Returns whether mail to the address reaches any recipient. The check does not follow catch-alls or the
+    /// fallback recipients of role addresses, because either may lead back to `address`.
     async fn leads_somewhere(&self, address: &Address) -> Result<bool> {
         let (mut seen, mut work) = (HashSet::new(), vec![self.place(address).await?]);
         while let Some(place) = work.pop() {
@@ -331,7 +333,7 @@ struct Expansion<'l> {
 struct ExpansionResult {
     /// Every expanded address, and the addresses that it leads to.
     edges: HashMap<ExpansionNode, Vec<ExpansionNode>>,
-    /// Addresses at which mail arrives.
+    /// Expanded addresses that are final recipients.
     reached: HashSet<ExpansionNode>,
     accounts: Vec<Arc<Account>>,
     forwards: Vec<Address>,
@@ -419,14 +421,15 @@ impl ExpansionResult {
         }
     }
 
-    /// Completes the expansion. A forward-only account gets the message itself if none of its forwards
-    /// reaches a recipient (because of loops or deleted addresses).
+    /// Completes the expansion. If none of the forwards of a forward-only account reaches a recipient
+    /// (because of loops or deleted addresses), the message is delivered to that account.
     fn finish(mut self) -> Resolution {
         let forward_only = std::mem::take(&mut self.forward_only);
         let forwarders: HashSet<_> = forward_only.iter().map(|(place, _)| place).collect();
         for (place, account) in &forward_only {
             let is_elsewhere = |next: &ExpansionNode| matches!(next, ExpansionNode::Elsewhere(_));
-            // In a chain of forwarding accounts, only the last one counts as forwarding to the other system.
+            // In a chain of forwarding accounts, only the last one counts as forwarding to the external
+            // address.
             let is_passed = |next: &ExpansionNode| {
                 next == place || !(self.reached.contains(next) || forwarders.contains(next))
             };

@@ -37,7 +37,7 @@ pub struct Directory {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DirectoryConfig {
     /// How long logins are accepted from the local replica while the directory database is unavailable.
-    /// Counted from the last time at which this node had applied all changes.
+    /// The period starts at the last moment at which this node was up to date with the directory.
     pub stale_login_limit: Duration,
 }
 
@@ -85,8 +85,8 @@ impl Directory {
         Ok(Self::start(database, config, cache, seen))
     }
 
-    /// Starts the background task. `cache` is empty, and `seen` was the latest change when the cache was
-    /// created.
+    /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
+    /// versionstamp of the latest change at the time the cache was created.
     fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
         let (version, bells) = (watch::Sender::new(0), AccountNotifier::new());
         let stop = CancellationToken::new();
@@ -112,8 +112,8 @@ impl Directory {
 
     /// Returns a handle for conditional changes to an account, domain, alias, group or the settings. An
     /// update, rename or deletion through this handle fails with `Changed` unless the object meets the
-    /// precondition. The precondition is checked in the transaction that makes the change, except in
-    /// [`Directory::delete_group`].
+    /// precondition. Every method except [`Directory::delete_group`] checks the precondition in the same
+    /// transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }
@@ -188,7 +188,7 @@ impl Directory {
     }
 
     /// Skips the ids that may have been assigned before data was lost; does nothing if there was no loss.
-    /// Must be called before the first id is assigned.
+    /// Must be called before this node assigns its first id.
     pub async fn skip_lost_ids(&self) -> Result<()> {
         let pass_over = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Directory).await? else { return Ok(()) };
@@ -206,8 +206,8 @@ impl Directory {
         Ok(first..first + count)
     }
 
-    /// Returns one page of a range, with at most `limit` items. `read` converts a key-value pair into an
-    /// item, or returns `None` to skip the pair.
+    /// Returns one page of a range, with at most `limit` items. `read` converts a key-value pair into a
+    /// paging cursor and an item, or returns `None` to skip the pair.
     pub(super) async fn page<T>(
         &self,
         range: KeyRange,

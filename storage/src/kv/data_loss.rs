@@ -7,7 +7,8 @@
 //! | `l` | number of data losses |
 //! | `l allocator` | the losses that the allocator has handled, and its progress with the current loss |
 //!
-//! In the same subspace, the mail store and the queue record what they contained at each loss (`l u`, `l q`).
+//! In the same subspace, the mail store and the queue record what they still contained after each loss
+//! (`l u`, `l q`).
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -51,8 +52,8 @@ pub async fn record_data_loss(database: &Database) -> Result<()> {
 /// Progress of one allocator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SkipProgress {
-    // Number of the last loss that the allocator has started to handle. If `next` is set, the allocator has
-    // not finished yet.
+    // Sequence number of the last loss that the allocator has started to handle. If `next` is set, the
+    // allocator has not finished handling that loss.
     losses: u64,
     next: Option<Vec<u8>>,
 }

@@ -121,10 +121,10 @@ impl Database {
     }
 
     /// Like [`Database::run`], but also retries `CommitUnknown` until the result is known. Use this only for
-    /// closures that have no further effect if an earlier run was committed. Such a closure either writes the
-    /// same values again or stores the results of its operations ([`idempotency`]). Fails with
-    /// `CommitUnknown` only if the result is still unknown after [`limits::COMMIT_UNKNOWN_TIMEOUT`], or the
-    /// engine shuts down.
+    /// closures that are safe to run again after an earlier run has committed. Such a closure either writes
+    /// the same values again, or stores the results of its operations and skips those that already have a
+    /// result ([`idempotency`]). Fails with `CommitUnknown` only if the result is still unknown after
+    /// [`limits::COMMIT_UNKNOWN_TIMEOUT`] or when the engine shuts down.
     pub fn run_idempotent<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<T>>
     where
         T: Send + 'a,
@@ -159,8 +159,9 @@ impl Database {
     }
 
     /// Like [`Database::run_idempotent`], but the closure need not be idempotent. The transaction also stores
-    /// the closure's result under the operation id. Later runs return the stored result, even on other nodes.
-    /// The result is retained for [`limits::OPERATION_RETENTION`].
+    /// the closure's result under the operation id. Later calls with the same id return the stored result
+    /// without running the closure, even on other nodes. The result is retained for
+    /// [`limits::OPERATION_RETENTION`].
     pub fn run_once<'a, T, F>(&'a self, operation: OperationId, body: F) -> BoxFuture<'a, Result<T>>
     where
         T: Serialize + DeserializeOwned + Send + 'a,
@@ -215,7 +216,8 @@ impl Database {
     }
 
     /// Clears a range of any size. One transaction clears at most [`limits::CLEAR_RANGE_KEYS`] keys, so this
-    /// may take several transactions. Meant for background workers. Keys added meanwhile may remain.
+    /// may take several transactions. Meant for background workers. Keys that are added to the range during
+    /// the call may remain.
     pub async fn clear_range_in_batches(&self, mut range: KeyRange) -> Result<()> {
         loop {
             let from = range.clone();
@@ -226,8 +228,8 @@ impl Database {
         }
     }
 
-    /// Commits a transaction that changes nothing, to find out whether commits work. It is logged and synced
-    /// like any other commit.
+    /// Commits a transaction that changes nothing, to find out whether commits work. The engine writes it to
+    /// its log and syncs it to disk like any other commit.
     pub async fn probe_commit(&self) -> Result<()> {
         let mut transaction = self.begin();
         // No transaction reads this key, so the probe causes no conflicts.

@@ -1,5 +1,5 @@
-//! Interface of a storage engine. Everything else (reading own writes, limits, retries, operation ids) is
-//! implemented once on top of it.
+//! Interface of a storage engine. Everything else (read-your-writes, limits, retries, operation ids) is
+//! implemented on top of this interface and shared by all engines.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -137,7 +137,8 @@ pub struct ChunkLimit {
 }
 
 impl ChunkLimit {
-    /// Caps the limits at the maximum size of a local read. Used for requests from other nodes.
+    /// Caps the limits at the values that this node uses for its own range reads. Used for requests from
+    /// other nodes.
     pub(crate) fn bounded(self) -> Self {
         let pairs = self.pairs.clamp(1, limits::RANGE_CHUNK_PAIRS);
         Self { pairs, octets: self.octets.min(limits::RANGE_CHUNK_OCTETS), ..self }
@@ -170,15 +171,15 @@ pub trait Engine: Send + Sync + 'static {
     /// Returns a version that includes every commit acknowledged before this call, on any node.
     async fn read_version(&self) -> Result<Version>;
 
-    /// Returns the value at a version. `TooOld` if the engine no longer keeps that version.
+    /// Returns the value at a version. Fails with `TooOld` if the engine no longer keeps that version.
     async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>>;
 
     /// Returns the next pairs of the range at a version.
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
 
-    /// Commits durably. When the call returns, the commit is visible to reads at the returned version. After
-    /// `Conflict`, `TooOld`, `Overloaded`, `DiskFull` and `Unavailable` nothing was changed; after
-    /// `CommitUnknown` the commit may have been applied.
+    /// Commits durably. When the call returns, the commit is visible to reads at the returned version. If the
+    /// call fails with `Conflict`, `TooOld`, `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed.
+    /// If it fails with `CommitUnknown`, the commit may have been applied.
     async fn commit(&self, commit: CommitRequest) -> Result<Committed>;
 
     /// Watches a key for changes after version `at`.
@@ -196,8 +197,8 @@ pub trait Engine: Send + Sync + 'static {
     }
 
     /// Scans all pairs at a version that includes every commit acknowledged before this call. Returns `None`
-    /// if this engine or node cannot keep a version for the duration of a scan. The caller must then use
-    /// ordinary transactions instead.
+    /// if this engine or node cannot keep a version for the duration of a scan. The caller must then read the
+    /// pairs with ordinary transactions.
     async fn full_scan(&self) -> Result<Option<PairScan>> {
         Ok(None)
     }

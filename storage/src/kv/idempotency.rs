@@ -7,7 +7,7 @@
 //! | `i shard slot id` | empty |
 //!
 //! `slot` is the ten-minute interval of the store clock in which the result expires. The index is split into
-//! 16 shards, which spread the writes of concurrent commits over the key space.
+//! 16 shards, so that concurrent commits do not all write to the same key range.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -48,8 +48,8 @@ pub(crate) async fn is_done(tx: &mut Transaction, operation: OperationId) -> Res
     Ok(tx.get_snapshot(&key(operation)).await?.is_some())
 }
 
-/// Stores the result of an operation. It expires at `until`, on the store clock. The transaction must call
-/// [`load_result`] first.
+/// Stores the result of an operation. It expires at `until`, on the store clock. The caller must first call
+/// [`load_result`] in the same transaction.
 pub fn store_result<T: Serialize>(
     tx: &mut Transaction,
     operation: OperationId,
@@ -63,11 +63,12 @@ pub fn store_result<T: Serialize>(
     Ok(())
 }
 
-/// Stores a marker that expires at `until`, or moves the expiry of an existing marker to `until`.
-/// [`load_result`] reads a marker as `()`.
+/// Stores a marker, which records only that the operation is done. The marker expires at `until`. If a marker
+/// already exists, its expiry is moved to `until`. [`load_result`] reads a marker as `()`.
 ///
-/// The marker's value is its expiry time, which locates its entry in the index. A result that was stored as
-/// `()` lacks that time, so it keeps its expiry.
+/// The marker's value is its expiry time, which is needed to find its entry in the expiry index. A result
+/// that [`store_result`] stored as `()` does not contain that time, so this function leaves its expiry
+/// unchanged.
 pub async fn renew_marker(tx: &mut Transaction, operation: OperationId, until: Timestamp) -> Result<()> {
     if let Some(value) = tx.get(&key(operation)).await? {
         let stored = StoredResult::decode(&value)?;

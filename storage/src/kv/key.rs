@@ -1,4 +1,5 @@
-//! Encoding of keys: a subspace octet, then parts that sort like their values.
+//! Encoding of keys: a subspace octet, then parts. Each part is encoded so that its octets sort in the same
+//! order as the values that they encode.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -24,7 +25,7 @@ pub mod subspace {
     pub const REFERENCE: u8 = b'R';
     /// Packed segments.
     pub const SEGMENT: u8 = b'S';
-    /// Pending objects in the bucket: uploading, unreferenced or abandoned.
+    /// Pending objects in the object store: uploading, unreferenced or abandoned.
     pub const UPLOAD: u8 = b'U';
     /// Queue entries.
     pub const QUEUE: u8 = b'Q';
@@ -46,9 +47,9 @@ pub mod subspace {
     pub const NODE: u8 = b'N';
     /// Domains, accounts and other directory records.
     pub const DIRECTORY: u8 = b'd';
-    /// Pieces of staged bodies, and the body store's other bookkeeping.
+    /// Pieces of staged bodies, and miscellaneous records of the body store.
     pub const BODY_PIECE: u8 = b'b';
-    /// Checkpoints of mailboxes, from which views load quickly.
+    /// Checkpoints of mailboxes, which speed up loading a mailbox view.
     pub const OUTLINE: u8 = b'g';
     /// Ids of the messages that an account has imported.
     pub const IMPORTED: u8 = b'J';
@@ -98,7 +99,8 @@ pub mod subspace {
 
 /// Builds a key. Numbers are big-endian. In octet strings, a zero octet is escaped as `00 FF`, and `00` ends
 /// the string. A string therefore sorts before all longer strings that start with it. The key part that
-/// follows a string must not start with `FF`, because that would look like an escaped zero octet.
+/// follows a string must not start with `FF`, because the terminating `00` and that `FF` would look like an
+/// escaped zero octet.
 #[derive(Debug, Default)]
 pub struct KeyWriter(BytesMut);
 

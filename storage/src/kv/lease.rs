@@ -1,6 +1,6 @@
-//! Lease that elects one node for background work of the whole cluster. Two nodes may briefly hold the lease
-//! at the same time, so each step of the work must check its conditions again in the transaction that makes
-//! its change.
+//! Lease that elects one node to do background work for the whole cluster. Two nodes may briefly hold the
+//! lease at the same time, so each step of the work must check its preconditions again in the transaction
+//! that commits the step.
 //!
 //! During an upgrade, a node with a newer data format takes the lease from an older node at once. The reason
 //! is that garbage collection runs under such a lease, and an older release may delete objects that backups
@@ -20,7 +20,8 @@ pub const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// A node may take over a lease that has not changed for this long, by that node's monotonic clock.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Offset of the holder's data format in a lease. The first release did not write a data format.
+/// Offset of the holder's data format in the stored value of a lease. The first release did not write a data
+/// format.
 const HOLDER_AND_NUMBER_OCTETS: usize = 24;
 
 /// A node's handle to a lease.
@@ -70,9 +71,9 @@ impl Lease {
     }
 
     /// Tries to acquire or renew the lease. Returns `None` on success. If another node holds the lease and
-    /// has this data format or a newer one, the call changes nothing and returns the lease's value. The
-    /// exception is an expired lease: the caller passes its value as `taken`, and if the stored value is
-    /// still the same, this node takes the lease over.
+    /// its data format is at least as new as this node's, the call changes nothing and returns the lease's
+    /// value. The exception is an expired lease. The caller passes the value that it last saw as `taken`. If
+    /// the stored value still equals `taken`, this node takes over the lease.
     async fn renew(&self, tx: &mut Transaction, taken: Option<&Bytes>) -> Result<Option<Bytes>> {
         if let Some(value) = tx.get(&self.key).await?
             && !value.starts_with(&self.holder)

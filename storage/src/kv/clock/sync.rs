@@ -1,15 +1,15 @@
-//! Reads and writes the stored time. The store clock starts at the wall clock time of its creation, never
-//! goes back, and never runs faster than the monotonic clocks of the processes that sync it. The clock stops
-//! while no process syncs it.
+//! Reads and writes the stored time. When the store clock is created, it is set to the wall clock time. It
+//! never goes back, and never runs faster than the monotonic clocks of the processes that sync it. The store
+//! clock stops while no process syncs it.
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `t` | the time last written |
 //!
-//! Each process extrapolates from its last reading by its monotonic clock. A sync writes the extrapolated
-//! time if it is ahead of the stored time. Because a sync replaces the stored time instead of adding to it,
-//! an interval that several processes have measured counts only once. An interval that no process has
-//! measured does not count at all.
+//! Each process extrapolates the time: it takes its last reading of the store clock, and adds the time that
+//! has since passed on its monotonic clock. A sync writes the extrapolated time if it is ahead of the stored
+//! time. Because a sync replaces the stored time instead of adding to it, an interval that several processes
+//! have measured counts only once. An interval that no process has measured does not count at all.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +61,8 @@ impl Clock {
             write(tx, at);
             Ok(at)
         });
-        // `since` is taken after the read has finished, so the extrapolated time may lag but is never ahead.
+        // `since` is taken after the read has finished, so the extrapolated time may lag behind the store
+        // clock but is never ahead of it.
         let known = Mutex::new(LastReading { at: found.await?, since: monotonic() });
         let sync_lock = tokio::sync::Mutex::default();
         Ok(Self { inner: Arc::new(Inner { engine, known, sync_lock }) })
@@ -84,7 +85,8 @@ impl Clock {
         Ok(self.inner.known.lock().time_at(monotonic()))
     }
 
-    /// Syncs the clock: adopts the stored time, or updates the stored time if it is behind.
+    /// Syncs the clock: adopts the stored time, or updates the stored time if it is behind this process's
+    /// extrapolated time.
     pub(in crate::kv) async fn sync(&self) -> Result<()> {
         let _turn = self.inner.sync_lock.lock().await;
         self.sync_locked(Instant::now).await
@@ -122,21 +124,22 @@ impl LazyClock {
 }
 
 impl Transaction {
-    /// Returns the time of the store clock, by which stored data expires. Does not count as a read of this
-    /// transaction.
+    /// Returns the time of the store clock, which is the clock used for the expiry of stored data. The call
+    /// adds no read conflict to this transaction.
     pub async fn now(&self) -> Result<Timestamp> {
         self.clock.now().await
     }
 }
 
 impl Database {
-    /// Returns the time of the store clock. No read is needed as long as the clock is synced regularly.
+    /// Returns the time of the store clock. The call does not read from the store as long as the clock is
+    /// synced regularly.
     pub async fn now(&self) -> Result<Timestamp> {
         self.unread_clock().now().await
     }
 
-    /// Returns the store clock, for callers that need the time without waiting. [`Self::spawn_clock`] must be
-    /// running to sync it.
+    /// Returns the store clock, for callers that need the time without waiting. The returned clock stays in
+    /// sync only while the task of [`Self::spawn_clock`] runs.
     pub async fn clock(&self) -> Result<Clock> {
         self.unread_clock().clock().await.cloned()
     }

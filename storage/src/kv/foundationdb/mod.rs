@@ -1,5 +1,5 @@
 //! Engine on FoundationDB, for clusters with an external database. Versions, versionstamps, conflicts and
-//! limits are FoundationDB's own; this module translates our commits into its transactions.
+//! limits are FoundationDB's own. This module translates our commits into FoundationDB transactions.
 //!
 //! Reading order: `config`, `key_prefix` (prefix of a cluster's keys), `errors` (timeouts and error mapping),
 //! `shared_watch` (one native watch per key and node), `engine` (the engine).
@@ -7,15 +7,16 @@
 //! Everything except the configuration needs the Cargo feature `foundationdb`, which is on by default.
 //!
 //! - **Client library:** loaded by `sterna-fdb-client` when the engine is opened; its network thread runs
-//!   until [`stop_client`]. With any other engine it is not loaded.
+//!   until [`stop_client`]. The library is not loaded if another engine is configured.
 //! - **Read versions:** the client library batches read version requests, so that one request serves all
 //!   callers on a node.
-//! - **Reads** are snapshot reads at the version of our transaction, which tracks its own conflict ranges and
-//!   submits them with the commit.
+//! - **Reads** are FoundationDB snapshot reads at the read version of our `Transaction`. They add no conflict
+//!   ranges in FoundationDB: `Transaction` tracks those itself and submits them with the commit.
 //! - **Unknown results:** FoundationDB's automatic idempotency is experimental and not used. Operation ids
 //!   ([`crate::kv::Database::run_once`]) are used instead.
-//! - **Timeouts:** the client library would retry until the cluster responds. This module ends a call after
-//!   [`crate::limits::FOUNDATIONDB_READ_TIMEOUT`] or [`crate::limits::FOUNDATIONDB_COMMIT_TIMEOUT`].
+//! - **Timeouts:** by itself, the client library retries until the cluster responds. This module therefore
+//!   aborts a call after [`crate::limits::FOUNDATIONDB_READ_TIMEOUT`] or
+//!   [`crate::limits::FOUNDATIONDB_COMMIT_TIMEOUT`].
 
 mod config;
 #[cfg(feature = "foundationdb")]
