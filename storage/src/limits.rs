@@ -15,11 +15,12 @@ pub const MAILBOXES_RETAINED: usize = 20_000;
 /// Maximum subscriptions of an account, including names without a mailbox.
 pub const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
 /// Memory for the bodies of one COPY to an account of another domain, in octets. Such a COPY encrypts the
-/// bodies again. Bodies longer than `bodies.staging_octets` do not count.
+/// bodies again. Bodies longer than `bodies.staging_octets` do not count towards this limit.
 pub const RESEALED_COPY_OCTETS: usize = 32 << 20;
 /// Maximum entries of an access control list. The list is stored as a single value.
 pub const ACL_ENTRIES: usize = 1_000;
-/// Maximum access control lists with an entry for the same user or domain. LIST reads all of them.
+/// Maximum number of access control lists in which one user or domain can have an entry. LIST reads all of
+/// them.
 pub const GRANTS_PER_USER: usize = 10_000;
 /// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
 /// RFC 5464 §4.1 requires at least ten.
@@ -30,7 +31,8 @@ pub const METADATA_OCTETS: usize = 1 << 20;
 /// Maximum octets of one annotation. It is stored as a single value.
 pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
 /// A mailbox with fewer unused UIDs than this gets a new UIDVALIDITY. A background task renumbers the
-/// mailbox. The margin is far larger than the number of UIDs that the mailbox can use up in the meantime.
+/// mailbox. This margin is far larger than the number of UIDs that the mailbox can use up before that task
+/// has finished.
 pub const UIDS_LEFT: u32 = 1 << 24;
 /// Maximum keywords of a mailbox. The keyword table is stored as a single value.
 pub const KEYWORDS_PER_MAILBOX: usize = 1_000;
@@ -47,8 +49,8 @@ pub const PREFIX_OCTETS: usize = 16 * 1024;
 /// Maximum messages in one chunk of a snapshot. Loading a mailbox can create larger chunks, which are split
 /// before their first change. Changing one message copies its chunk (16 octets per message).
 pub const SNAPSHOT_CHUNK_MESSAGES: usize = 512;
-/// Size at which a change log value is closed, in octets. The value stays below [`VALUE_OCTETS`] even if its
-/// last change has the longest possible flags.
+/// Size at which no more changes are added to one stored value of the change log, in octets. The value stays
+/// below [`VALUE_OCTETS`] even if its last change has the longest possible flags.
 pub const CHANGE_ENTRY_OCTETS: usize = 64 * 1024;
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 pub const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
@@ -74,10 +76,10 @@ pub const CHECKPOINT_CHECK_COMMITS: u64 = 256;
 /// A mailbox's checkpoint is also checked each time the mailbox has received this many new messages.
 pub const CHECKPOINT_CHECK_MESSAGES: u32 = 1024;
 /// A checkpoint is renewed after at most this many commits, even in a very large mailbox. Replaying that
-/// many commits takes some milliseconds. This limit is far below [`VIEW_CATCH_UP_COMMITS`].
+/// many commits takes some milliseconds. This limit is half of [`VIEW_CATCH_UP_COMMITS`].
 pub const CHECKPOINT_BEHIND_COMMITS: u64 = 2 * 1024;
-/// A checkpoint of n messages is renewed after n / `CHECKPOINT_MESSAGES_A_COMMIT` commits. That costs at most
-/// about 1,300 octets written per commit.
+/// A checkpoint of n messages is renewed after n / `CHECKPOINT_MESSAGES_A_COMMIT` commits. Averaged over
+/// those commits, a renewal writes at most about 1,300 octets per commit.
 pub const CHECKPOINT_MESSAGES_A_COMMIT: u64 = 256;
 /// Maximum reads that one transaction makes to fetch messages with scattered UIDs.
 pub const PICK_READS: usize = 1_000;
@@ -130,8 +132,9 @@ pub const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
 /// UIDs, even though each very large COPY leaves a gap of [`BULK_INSERT_UID_GAP`].
 pub const SKIPPED_UIDS: u32 = 1 << 24;
 /// After a data loss, MODSEQs (of 2^63) continue at the next multiple of 2^`SKIPPED_MODSEQ_BITS`. In normal
-/// use, no mailbox has enough commits to reach such a multiple. The higher bits therefore change only at a
-/// loss, and show whether a MODSEQ is older than the last loss.
+/// use, no mailbox has enough commits to reach such a multiple. The quotient of a MODSEQ and
+/// 2^`SKIPPED_MODSEQ_BITS` therefore changes only at a loss. It shows whether the MODSEQ was assigned before
+/// the last loss.
 pub const SKIPPED_MODSEQ_BITS: u32 = 40;
 /// Mailbox ids and UIDVALIDITY values that an account skips after a data loss: more than the maximum number
 /// of its mailboxes.
@@ -151,7 +154,8 @@ pub const DELIVERIES_WAITING_OCTETS: usize = 64 << 20;
 /// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
 /// without the index takes only a few milliseconds.
 pub const INDEX_DUE_MESSAGES: u32 = 256;
-/// Maximum messages in one part of the search index. An open part uses about 300 octets per message.
+/// Maximum messages in one part of the search index. A part that is open for searching uses about 300 octets
+/// of memory per message.
 pub const INDEX_PART_MESSAGES: u32 = 16 * 1024;
 /// Size at which a part of the search index is closed, in octets of text.
 pub const INDEX_PART_TEXT_OCTETS: u64 = 64 << 20;
@@ -165,7 +169,8 @@ pub const INDEX_OFFLOAD_OCTETS: usize = 64 * 1024;
 pub const INDEX_LOADS_CONCURRENCY: usize = 4;
 /// Ranges of a part that are read in parallel, each of at most [`BODY_READ_AHEAD_OCTETS`].
 pub const INDEX_READS_CONCURRENCY: usize = 8;
-/// Maximum gap between two texts that are read in one request, in octets.
+/// Two message texts in an index part are read in one request only if the gap between them is at most this
+/// many octets.
 pub const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
 /// A purged message's text must be removed from the search index within this many days.
 pub const INDEX_EXPUNGED_DAYS: u32 = 30;
@@ -200,14 +205,15 @@ pub const TRANSACTION_OCTETS: usize = 10_000_000;
 /// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
 pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
 /// Interval at which each node syncs the store clock. If the last node stops, the store clock loses the time
-/// since that node's last sync. Mail that arrived after that sync then waits longer by the lost time.
+/// since that node's last sync. Queued mail that arrived after that sync is then delayed by at most the lost
+/// time.
 pub const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
 /// The store clock is written only if the stored time is at least this far behind. It is therefore written
 /// once every few seconds, regardless of the number of nodes.
 pub const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
 /// Maximum time by which a process extrapolates the store clock without a sync. After that, the clock stops.
-/// The monotonic clock can jump, for example when the machine is migrated. With this limit, such a jump does
-/// not make data expire.
+/// The monotonic clock can jump, for example when the machine is migrated. This limit keeps such a jump from
+/// making stored data expire early.
 pub const CLOCK_MAX_EXTRAPOLATION: Duration = Duration::from_secs(60);
 /// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
 /// `Overloaded`.
@@ -217,8 +223,9 @@ pub const TRANSACTION_ATTEMPTS: u32 = 64;
 pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long a commit's result is kept if only the caller knows its operation id. This time covers the
 /// caller's retries, plus a margin of 23 hours. The margin is for a machine that has just resumed from
-/// suspension, where the store clock lags by the length of the suspension. Each STORE, EXPUNGE, COPY or
-/// change of mailboxes stores a result of about 45 octets, so a million commands per day take 45 MB.
+/// suspension. Its reading of the store clock lags by the length of the suspension, so the results that it
+/// stores expire that much earlier. Each STORE, EXPUNGE, COPY or change of mailboxes stores a result of about
+/// 45 octets, so a million commands per day take 45 MB.
 pub const COMMIT_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNKNOWN_TIMEOUT.as_secs());
 /// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
@@ -235,15 +242,15 @@ pub const FOUNDATIONDB_PREFIX_OCTETS: usize = 32;
 /// Timeout of a read from FoundationDB. Waiting longer is pointless: by then the read version has expired.
 pub const FOUNDATIONDB_READ_TIMEOUT: Duration = TRANSACTION_LIFETIME;
 /// Timeout of a commit to FoundationDB. Longer than a FoundationDB recovery (a few seconds), and shorter than
-/// client timeouts. The timeout also exceeds a read version's lifetime. If a transaction has read anything,
-/// its commit therefore cannot take effect after the timeout.
+/// client timeouts. The timeout also exceeds a read version's lifetime. A transaction that has read anything
+/// is therefore too old by then, and its commit can no longer take effect.
 pub const FOUNDATIONDB_COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(FOUNDATIONDB_COMMIT_TIMEOUT.as_secs() > TRANSACTION_LIFETIME.as_secs());
 /// Maximum backoff after a conflict. The backoff is exponential, with jitter.
 pub const CONFLICT_BACKOFF_MAX: Duration = Duration::from_millis(50);
 /// How long a commit with an unknown result is retried in order to learn the result. Elections and recoveries
-/// take less, and clients wait for minutes (RFC 5321 §4.5.3.2.6). Shorter in unit tests, which wait for this
-/// timeout.
+/// take less time than this, and SMTP clients wait several minutes for a reply (RFC 5321 §4.5.3.2.6). Shorter
+/// in unit tests, which wait for this timeout.
 pub const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 /// Maximum backoff after a commit with an unknown result. The backoff is exponential, with jitter.
 pub const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
@@ -251,14 +258,14 @@ pub const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 // Directory.
 /// Memory of a node's directory cache, in octets: about 100,000 accounts with their addresses.
 pub const DIRECTORY_CACHE_OCTETS: u64 = 64 << 20;
-/// Channels that notify sessions of changes to their account, about 600 octets each. Accounts share them, so
-/// a change also wakes sessions of other accounts on the same channel.
+/// Channels that notify sessions of changes to their account, about 600 octets each. Several accounts share
+/// each channel, so a change also wakes sessions of other accounts on the same channel.
 pub const ACCOUNT_NOTIFIER_SHARDS: usize = 256;
-/// Interval at which a node polls for directory changes. A watch is only a hint.
+/// Interval at which a node polls for directory changes. Polling is needed because a watch is only a hint.
 pub const DIRECTORY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node trusts its cache after the last successful poll for directory changes. After that, the
-/// node reads the store instead. This can happen if the node was suspended or the store is slow. Clients'
-/// timeouts are longer than this time.
+/// node bypasses the cache and reads the store. This can happen if the node was suspended or the store is
+/// slow. Clients' timeouts are longer than this time.
 pub const DIRECTORY_CACHE_TRUSTED: Duration = Duration::from_secs(10);
 /// Delay before the directory's change log is read again after a failure.
 pub const DIRECTORY_FOLLOW_RETRY: Duration = Duration::from_millis(200);
@@ -279,7 +286,7 @@ pub const ACCOUNTS_BATCH: usize = 256;
 pub const REPORTS_LISTED: usize = 100;
 /// How long reports of other mail systems are kept.
 pub const REPORTS_RETENTION: Duration = Duration::from_secs(90 * 24 * 60 * 60);
-/// Days after which observations about other domains are deleted if they could not be reported.
+/// Days after which the data collected for reports to other domains is deleted if no report could be sent.
 pub const OBSERVATION_DAYS: u32 = 2;
 /// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
 /// the change log.
@@ -291,16 +298,17 @@ pub const ALIAS_TARGETS: usize = 500;
 pub const GROUP_MEMBERS: usize = 50_000;
 /// Maximum members of a group that one transaction adds or removes.
 pub const GROUP_MEMBERS_BATCH: usize = 500;
-/// Days after which messages in Junk and Trash are deleted in a new domain.
+/// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
 /// Longest time that can be configured for keeping messages in Junk and Trash, in days.
 pub const TRASH_DAYS: u32 = 3650;
 /// A member of a mailing list is suspended after permanent delivery failures on this many different days.
 pub const LIST_BOUNCE_DAYS: u32 = 5;
-/// A member's count of days with failures is reset after this much time without a failure.
+/// The failure days counted for [`LIST_BOUNCE_DAYS`] are reset after this much time without a delivery
+/// failure.
 pub const LIST_BOUNCE_MEMORY: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Longest local part of a mailing list's address, in octets. It leaves room for the token that the list's
-/// return paths add.
+/// Longest local part of a mailing list's address, in octets. The limit leaves room for the token that is
+/// added to the local part in the list's return paths.
 pub const LIST_NAME_OCTETS: usize = 40;
 /// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
@@ -362,13 +370,13 @@ pub const SEGMENT_ENTRIES: usize = 8192;
 pub const SEGMENT_FOOTER_OCTETS: usize = 64 << 20;
 /// Maximum pieces of a long body written in one transaction, to keep it below 1 MB.
 pub const BODY_PIECES_BATCH: usize = 10;
-/// The object of an abandoned upload is deleted repeatedly for this long, because a request that timed out
-/// may still create the object.
+/// How long the deletion of an abandoned upload's object is repeated. One deletion is not enough, because an
+/// upload request that timed out may still create the object afterwards.
 pub const ABANDONED_OBJECT_CLEANUP: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum domain keys in the cache, about 100 octets each.
 pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
-/// Maximum octets that one request of a body reader fetches, both before and after decompression. A
-/// stalled reader holds this much memory.
+/// Maximum octets that a body reader fetches in one request. The limit applies to both the compressed and the
+/// decompressed size. A stalled reader holds this much memory.
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
 pub const BODIES_BATCH: usize = 256;
@@ -387,8 +395,8 @@ pub const BODY_LOADED_OCTETS: u64 = 128 * 1024;
 /// Two bodies of a segment are read in one request if the gap between them is at most this many octets. The
 /// value is one page, because the disk reads whole pages anyway.
 pub const SEGMENT_GAP_OCTETS: u64 = 4 * 1024;
-/// Like [`SEGMENT_GAP_OCTETS`], but for a bucket, where requests cost more than octets. The gaps are held in
-/// memory together with the bodies.
+/// Like [`SEGMENT_GAP_OCTETS`], but for a bucket, where requests cost more than octets. The octets in the
+/// gaps are read too, and are held in memory together with the bodies.
 pub const REMOTE_GAP_OCTETS: u64 = 32 * 1024;
 /// Segments read in parallel for one reader.
 pub const SEGMENTS_CONCURRENCY: usize = 8;
@@ -417,8 +425,8 @@ pub const QUEUE_UNREADABLE: usize = 10_000;
 /// entry may still appear later, when the leader regains its quorum. The node therefore keeps looking for the
 /// entry for this long. After this timeout, the commit can no longer take effect.
 pub const LATE_ENTRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Interval at which a node looks for the entries described at [`LATE_ENTRY_TIMEOUT`]. In unit tests it looks
-/// whenever it searches for due entries.
+/// Interval at which a node looks for queue entries that it added in a commit with an unknown result; see
+/// [`LATE_ENTRY_TIMEOUT`]. In unit tests it looks whenever it searches for due entries.
 pub const LATE_ENTRY_INTERVAL: Duration = Duration::from_nanos(if cfg!(test) { 1 } else { 10_000_000_000 });
 /// Longest time that a queue worker sleeps before it checks the queue, even if no watch fired.
 pub const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -428,7 +436,8 @@ pub const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
 pub const TRACE_BATCH_OCTETS: usize = 1 << 20;
 /// Maximum search terms of a message in one batch: sender, Message-ID, and the first recipients.
 pub const TRACE_TERMS: usize = 200;
-/// Maximum stored values of one message that are read. A message that is retried for five days has about 40.
+/// Maximum trace records that are read for one message. A message that is retried for five days has about 40
+/// records.
 pub const TRACE_RECORDS_PER_MESSAGE: usize = 1000;
 /// Maximum keys that one page of a search reads. That takes a few tenths of a second.
 pub const TRACE_SEARCH_KEYS: usize = 20_000;
@@ -449,9 +458,9 @@ pub const VALUE_SEPARATION_OCTETS: usize = 2048;
 /// The memtable is rotated once the log has grown by this many octets since the last rotation. A restart
 /// replays about three times as much, because it also replays the memtables that were being flushed.
 pub const MEMTABLE_LOG_OCTETS: u64 = 64 * 1024 * 1024;
-/// Maximum keys that one `clear_range` deletes. It runs inline and must not delay other commits. The limit
-/// exceeds the number of pieces of the longest body, which are cleared at once. Callers clear larger ranges
-/// in several transactions.
+/// Maximum keys that one `clear_range` deletes. The keys are deleted while the commit is applied, which must
+/// not delay other commits. The limit exceeds the number of pieces of the longest body, because all pieces of
+/// a body are cleared at once. Callers clear larger ranges in several transactions.
 pub const CLEAR_RANGE_KEYS: usize = 16_384;
 const _: () = assert!(BODY_OCTETS as usize / BODY_PIECE_OCTETS + 64 < CLEAR_RANGE_KEYS);
 /// Maximum transactions in one write batch, so that the first does not wait long for the last.
@@ -473,7 +482,7 @@ pub const CALL_OCTETS: usize = 32 << 20;
 /// Size of a voter's cache of recent log entries, in octets. Followers are served from this cache. Entries
 /// that are not on disk yet are always cached; [`LOG_QUEUE_OCTETS`] limits their size.
 pub const RAFT_ENTRY_CACHE_OCTETS: usize = 16 << 20;
-/// Size at which an AppendEntries request is sent, in octets of entries.
+/// Size at which no more entries are added to an AppendEntries request, in octets of entries.
 pub const RAFT_REQUEST_OCTETS: usize = 2 << 20;
 /// Maximum entries in an AppendEntries request.
 pub const RAFT_REQUEST_ENTRIES: u64 = 256;
@@ -491,8 +500,8 @@ pub const RAFT_PURGE_INTERVAL: Duration = Duration::from_millis(500);
 pub const RAFT_HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 /// A leader transfers leadership if its disk confirms no write for this long. Longer than a usual disk stall.
 pub const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
-/// Timeout of an AppendEntries request, in addition to its transfer time: longer than a usual disk stall.
-/// Afterwards the entries are sent again.
+/// Timeout of an AppendEntries request, not counting the time allowed for transferring its entries. It is
+/// longer than a usual disk stall. After the timeout, the entries are sent again.
 pub const RAFT_APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Lowest assumed bandwidth between voters, in octets per second. It determines the time allowed for
 /// transferring entries.
@@ -520,8 +529,8 @@ pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub const LAG_TIMEOUT: Duration = Duration::from_secs(1);
 /// After [`LAG_TIMEOUT`] has expired, further reads go directly to other voters for this long.
 pub const LAG_REDIRECT_TIME: Duration = Duration::from_secs(5);
-/// How long a commit waits for a leader and its majority. If it was already submitted, it fails with
-/// `CommitUnknown`.
+/// How long a commit waits for a leader and its majority. If the commit was already submitted when this
+/// timeout expires, it fails with `CommitUnknown`.
 pub const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a call to one node when another node could also answer it.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -532,8 +541,8 @@ pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 20 });
 /// Maximum entries that a learner may lag when it is promoted to a voter.
 pub const PROMOTION_LAG_ENTRIES: u64 = 64;
-/// Versions (of 2^56) that a group skips when it continues with a single survivor. No other node can have
-/// been this many versions ahead of the survivor.
+/// Versions (of 2^56) that a group skips when it continues with a single surviving node. None of the lost
+/// nodes can have been this many versions ahead of that node.
 pub const SKIPPED_VERSIONS: u64 = 1 << 40;
 /// How long a closing group waits for commits that have no majority. Afterwards those commits end with
 /// `CommitUnknown`.
@@ -568,7 +577,8 @@ pub const CHALLENGE_OCTETS: usize = 255;
 // Migration of an installation's metadata and bodies.
 
 /// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
-/// the memory for each of the two databases. Fewer in unit tests, which have small installations.
+/// the memory for one page of the source and one page of the target. Fewer in unit tests, which have small
+/// installations.
 pub const MIGRATION_PAGE_PAIRS: usize = if cfg!(test) { 8 } else { 4096 };
 /// Size at which a page of a migration ends, in octets. The writes for two pages add up to less than a third
 /// of [`TRANSACTION_OCTETS`].
@@ -576,8 +586,8 @@ pub const MIGRATION_PAGE_OCTETS: usize = 1_000_000;
 const _: () = assert!(
     3 * (2 * (MIGRATION_PAGE_OCTETS + VALUE_OCTETS) + 64 * MIGRATION_PAGE_PAIRS) < TRANSACTION_OCTETS
 );
-/// Maximum passes of a migration. If the source keeps changing, the migration then gives up. If the source is
-/// idle, the second pass finds no differences.
+/// Maximum passes of a migration. The migration gives up if the source is still changing in the last pass. If
+/// the source is idle, the second pass finds no differences.
 pub const MIGRATION_PASSES: u32 = 5;
 /// How long a migration retries an unavailable database before it gives up. This is longer than an election
 /// or a recovery takes.
@@ -597,8 +607,8 @@ pub const BACKUP_CHUNK_OCTETS: u32 = if cfg!(test) { 2_000 } else { 256 << 10 };
 pub const BACKUP_CHUNK_OCTETS_MIN: usize = BACKUP_CHUNK_OCTETS as usize / 4;
 /// Size at which a piece of metadata always ends, in octets.
 pub const BACKUP_CHUNK_OCTETS_MAX: usize = BACKUP_CHUNK_OCTETS as usize * 4;
-/// Largest object with metadata that is read from a backup, in octets. It is enough for the list of pieces of
-/// a database with a terabyte of metadata.
+/// Largest object with metadata that is read from a backup, in octets. It is enough for the object that lists
+/// all pieces, even if the database has a terabyte of metadata.
 pub const BACKUP_BLOB_OCTETS: usize = 512 << 20;
 /// Octets of metadata that a backup reads at once.
 pub const BACKUP_PAGE_OCTETS: usize = 4 << 20;
@@ -611,7 +621,8 @@ pub const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 /// A running backup saves its progress each time it has copied this many objects.
 pub const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
 /// Number of snapshots that a backup tries before it accepts that an object is missing. Garbage collection
-/// may delete an object after the snapshot was taken, and a newer snapshot no longer needs that object.
+/// may have deleted the object after the snapshot was taken. In that case a newer snapshot no longer refers
+/// to the object.
 pub const BACKUP_SNAPSHOTS: u32 = 4;
 /// Pieces of metadata that an open backup keeps in memory.
 pub const BACKUP_CHUNKS_CACHED: u64 = 64;
@@ -640,12 +651,12 @@ pub const STANDBY_DELETE_INTERVAL: Duration = Duration::from_millis(if cfg!(test
 pub const STANDBY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a standby announces itself to the node that packs bodies.
 pub const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
-/// Random bodies that a rehearsal of a promotion reads.
+/// Number of randomly chosen bodies that are read when the promotion of a standby is rehearsed.
 pub const REHEARSED_BODIES: usize = 50;
 /// Octets of decrypted bodies that a rehearsal keeps in memory.
 pub const REHEARSED_CACHE_OCTETS: u64 = 1 << 20;
-/// Maximum references that a merge of regions reads for one body. The references show whether the message was
-/// moved or copied.
+/// Maximum references to one body that are read when mail from the former primary region is merged. The
+/// references show whether the message was moved or copied.
 pub const MERGED_BODY_OWNERS: usize = 100;
 /// Maximum copies that are listed for one message. A copy is a message in the same account with the same
 /// body.

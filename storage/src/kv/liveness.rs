@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The last value that was read, and since when it is known to be unchanged.
+/// The last value that was read, and the time at which that value was first seen.
 pub(crate) struct LastSeen<T> {
     value: T,
     since: Instant,
@@ -33,7 +33,7 @@ impl<T: PartialEq> LastSeen<T> {
 
     /// Returns how long the value has been unchanged. `before_read` is the start time of a read that returned
     /// the same value. The exact moment of a read is unknown, so the result is a lower bound: the time from
-    /// the end of the first read to the start of the last read.
+    /// the end of the first read that returned this value to the start of the last such read.
     pub(crate) fn unchanged_for(&self, before_read: Instant) -> Duration {
         before_read.saturating_duration_since(self.since)
     }

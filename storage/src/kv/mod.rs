@@ -5,10 +5,10 @@
 //! (interface of an engine), `validation` (limits of a transaction), [`transaction`] with `overlay` and
 //! [`range_reader`] (what callers use), [`clock`] (the clock by which stored data expires), `data_loss` (ids
 //! skipped after a data loss), [`idempotency`] (results stored under operation ids), [`data_format`] (which
-//! forms of stored data all nodes read), [`database`] with `retry` (runs transaction closures) and
+//! formats of stored data all nodes can read), [`database`] with `retry` (runs transaction closures) and
 //! `commit_activity` (tracks whether commits succeed), [`lease`] (elects a node for background work), the
-//! engines, `replica_database` (reads the local replica like a database) and `replica_observer` (observes
-//! the changes of that replica).
+//! engines, `replica_database` (reads the local replica like a database) and `replica_observer` (observes the
+//! changes of that replica).
 
 pub mod key;
 pub mod range;

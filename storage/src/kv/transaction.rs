@@ -44,14 +44,14 @@ impl Transaction {
         Self { engine, clock, commits, formats, overlay, commit, started: None, octets: 0, first_error: None }
     }
 
-    /// Returns whether data may be written in `format`. This requires that every node of the cluster can read
-    /// the format. This includes stopped nodes, but not nodes that were removed from the cluster. During an
-    /// upgrade the result may be false. The caller then writes the earlier form, which all releases read.
-    /// Once this function has returned true, no node can be downgraded to a release that cannot read the
-    /// format.
+    /// Returns whether data may be written in `format`. That is the case if every node of the cluster can
+    /// read the format. Stopped nodes count, but nodes that were removed from the cluster do not. During an
+    /// upgrade this function may return `false`. The caller then writes the earlier format, which all
+    /// releases can read. Once this function has returned true, no node can be downgraded to a release that
+    /// cannot read the format.
     ///
-    /// Each node states in the node list and in its heartbeats which format it can read. With FoundationDB,
-    /// which has no node list, only running nodes count.
+    /// Each node reports the format that it can read, both in the node list and in its heartbeats. With
+    /// FoundationDB, which has no node list, only running nodes count.
     pub fn may_write(&self, format: DataFormat) -> bool {
         self.formats.includes(format)
     }
@@ -68,8 +68,8 @@ impl Transaction {
         Ok(version)
     }
 
-    /// Returns the key's value. The commit fails with `Conflict` if another transaction writes the key
-    /// meanwhile.
+    /// Returns the key's value. The commit fails with `Conflict` if another transaction writes the key after
+    /// this transaction's read version.
     pub async fn get(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
         self.read(key, false).await
     }
@@ -168,7 +168,7 @@ impl Transaction {
     }
 
     /// Adds a read conflict: the commit fails with `Conflict` if another transaction writes to the range
-    /// meanwhile.
+    /// after this transaction's read version.
     pub fn add_read_conflict(&mut self, range: KeyRange) {
         if !range.is_empty() {
             self.octets += range.octets() + OVERHEAD_OCTETS;
@@ -198,9 +198,9 @@ impl Transaction {
         self.octets
     }
 
-    /// Commits the transaction. After `TooLarge`, `Invalid`, `TooOld`, `Conflict`, `Overloaded`, `DiskFull`
-    /// and `Unavailable` nothing was changed. A read-only transaction always succeeds, since all its reads
-    /// were made at the same version.
+    /// Commits the transaction. If the call fails with `TooLarge`, `Invalid`, `TooOld`, `Conflict`,
+    /// `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed. A read-only transaction always
+    /// succeeds, since all its reads were made at the same version.
     pub async fn commit(mut self) -> Result<Committed> {
         if let Some(error) = self.first_error.take() {
             return Err(error);

@@ -33,9 +33,9 @@ pub struct LocalConfig {
     pub log_segment_octets: u64,
     /// How long a read version can be used.
     pub transaction_life: Duration,
-    /// Large values stay in the log, so a log segment is kept until none of its values is live. This is the
-    /// interval before such a segment is first scanned for live values, once the tree's files contain all its
-    /// entries. The interval doubles with each scan.
+    /// Large values stay in the log, so a log segment is kept until none of its values is live. Once the
+    /// tree's files contain all entries of a segment, the engine waits for this interval and then scans the
+    /// segment for live values. The interval doubles with each scan.
     pub value_look: Duration,
 }
 

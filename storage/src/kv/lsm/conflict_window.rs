@@ -1,4 +1,4 @@
-//! Conflict window: records the version at which each recently written key was last written. It is used to
+//! Conflict window: for each recently written key, records the version of the last write. It is used to
 //! reject transactions that have read outdated values.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,7 +21,7 @@ pub(crate) struct ConflictWindow {
 }
 
 impl ConflictWindow {
-    /// Creates a window of all writes after `floor`.
+    /// Creates an empty window. The caller must record every write after version `floor` in it.
     pub(crate) fn new(floor: Version) -> Self {
         Self { floor: floor.0, points: BTreeMap::new(), ranges: VecDeque::new(), history: VecDeque::new() }
     }
@@ -41,8 +41,8 @@ impl ConflictWindow {
 
     /// Adds the writes of a transaction that passed the check.
     pub(crate) fn record(&mut self, Version(version): Version, commit: &CommitRequest) {
-        // The keys are copied, because a slice would keep the whole request from another node in memory,
-        // including its values.
+        // The keys are copied, because in a request from another node, each key is a slice of the request's
+        // buffer. Keeping the slice would keep that whole buffer in memory, including the values.
         let own = |key: &Bytes| Bytes::copy_from_slice(key);
         let own_range = |range: &KeyRange| KeyRange { begin: own(&range.begin), end: own(&range.end) };
         let mut keys = Vec::with_capacity(commit.mutations.len());
@@ -87,9 +87,9 @@ impl ConflictWindow {
     }
 
     /// Rolls back the versions later than `applied`. These versions were not committed and will be reused.
-    /// The keys that they wrote now count as written at `applied`, so a read at `applied` does not conflict.
-    /// A read at an older version may conflict needlessly, because the window no longer knows when those keys
-    /// were really last written.
+    /// Their keys stay in the window, but now count as written at `applied`, so a read at `applied` does not
+    /// conflict. A read at an older version may conflict needlessly, because the window no longer knows when
+    /// those keys were really last written.
     pub(crate) fn roll_back(&mut self, Version(applied): Version) {
         self.points.values_mut().for_each(|version| *version = applied.min(*version));
         self.ranges.iter_mut().for_each(|(version, _)| *version = applied.min(*version));

@@ -2,9 +2,9 @@
 //! batches, which are applied to the tree.
 //!
 //! Reading order: [`write_batch`] (encoding of a log entry), [`values`] (encoding of values in the tree),
-//! [`store`] (applies entries), [`read`] (reads at versions), [`commit_queue`] and [`resolver`] (from queued
-//! transactions to an entry), [`flush`] with [`value_gc`] and [`compaction`] (maintenance), [`workers`] (the
-//! maintenance threads), [`bulk_load`] (fills a tree from another store).
+//! [`store`] (applies entries), [`read`] (reads at versions), [`commit_queue`] and [`resolver`] (turn queued
+//! transactions into a log entry), [`flush`] with [`value_gc`] and [`compaction`] (maintenance), [`workers`]
+//! (the maintenance threads), [`bulk_load`] (fills a tree from another store).
 
 pub(crate) mod bulk_load;
 pub(crate) mod commit_queue;

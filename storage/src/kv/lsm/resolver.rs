@@ -25,8 +25,9 @@ impl Resolver {
         Self { window: ConflictWindow::new(applied), next_version: applied.0 + 1 }
     }
 
-    /// Resolves transactions in order. Returns `prefix` followed by the write batch of the conflict-free
-    /// transactions, or `None` if no transaction is left to commit.
+    /// Resolves transactions in order. Returns a log entry and the callers that wait for it, or `None` if no
+    /// transaction is left to commit. The entry consists of `prefix` followed by the write batch of the
+    /// conflict-free transactions.
     pub(crate) fn resolve(
         &mut self,
         pending: Vec<PendingCommit>,

@@ -6,7 +6,7 @@
 //! before the flush or compaction or the files from after it, never a mixture.
 //!
 //! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
-//! The position at which that prefix ends is stored under [`values::APPLIED`].
+//! The position at which that prefix ends is stored in the tree, under the key [`values::APPLIED`].
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -41,8 +41,8 @@ pub(crate) struct LsmStore {
     /// Called after an error that leaves the state on disk unknown.
     pub(crate) on_fatal: OnFatal,
     memtable_octets: u64,
-    // Source of sequence numbers for flush and compaction. Its value stays between the sequence numbers of
-    // the last applied version and the next version.
+    // Source of sequence numbers for flush and compaction. Its value stays above the sequence number of the
+    // last applied version and below that of the next version.
     counter: SequenceNumberCounter,
     applied: Mutex<AppliedPosition>,
     // Index and term of the last entry in the tree's files.
@@ -52,8 +52,8 @@ pub(crate) struct LsmStore {
     purge_limit: AtomicU64,
     // Number of running full scans. No log segment is deleted while a full scan runs.
     pub(super) full_scans: AtomicUsize,
-    // Oldest readable version. The lock is held while a reader acquires its set of files; otherwise those
-    // files could be freed too early.
+    // Oldest readable version. A reader holds this lock while it acquires the tree's files for its version.
+    // Otherwise the oldest version could advance meanwhile, and those files could be freed.
     pub(super) oldest_version: RwLock<u64>,
 }
 
@@ -100,16 +100,17 @@ pub(crate) fn item_seqno(version: u64) -> u64 {
     version << SEQNO_GAP_BITS
 }
 
-/// Returns the sequence number below which items and files are visible at the version.
+/// Returns the sequence number for a read at `version`. The read sees the items and files with lower sequence
+/// numbers.
 pub(super) fn snapshot_seqno(version: u64) -> u64 {
     (version + 1) << SEQNO_GAP_BITS
 }
 
 impl LsmStore {
     /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
-    /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists them.
-    /// If this process had the tree open before, readers left from that time may be deleting unlisted tables
-    /// concurrently. Opening is therefore retried if a file is missing.
+    /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists the
+    /// deleted tables. If this process had the tree open before, readers of that earlier instance may still
+    /// exist, and may delete unlisted tables concurrently. Opening is therefore retried if a file is missing.
     pub(crate) fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
@@ -232,7 +233,7 @@ impl LsmStore {
         *self.persisted.lock()
     }
 
-    /// Records that all memtables sealed up to the position `applied` are in the tree's files.
+    /// Records that the tree's files contain all log entries up to `applied.sealed`.
     pub(crate) fn set_persisted(&self, applied: AppliedPosition) {
         *self.persisted.lock() = (applied.sealed, applied.sealed_term);
     }
@@ -290,8 +291,9 @@ impl LsmStore {
     }
 
     /// Handles a failed flush or compaction. Normally the operation is retried. But if only its last step
-    /// failed, the file `current` already points to a new manifest. The tree in memory does not know that
-    /// manifest and would overwrite it. In that case the process must abort, as after a failed sync.
+    /// failed, the file `current` already points to a new manifest. The tree in memory still uses the old
+    /// manifest, so a retry would overwrite the new one. In that case the process must abort, as after a
+    /// failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
         let named = fs::read(self.tree.tree_config().path.join("current"));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
@@ -330,7 +332,8 @@ impl LsmStore {
     }
 
     /// Removes a log position from the index of value pointers, once the position no longer holds a live
-    /// value. The deletion is not logged: if a crash undoes it, the next scan of the segment repeats it.
+    /// value. The deletion is not written to the log. If it is lost in a crash, the next scan of the log
+    /// segment deletes the position again.
     pub(crate) fn delete_pointer_index(&self, position: Position) {
         self.tree.remove(values::pointer_index_key(position), item_seqno(self.latest_version()) + 1);
     }
@@ -339,7 +342,8 @@ impl LsmStore {
     fn write(&self, version: u64, write: &WriteOp, entry: Position) -> Result<u64> {
         let number = item_seqno(version);
         if let Some((key, operation)) = write.as_atomic() {
-            // The tree already has the earlier writes of this entry and transaction.
+            // This read sees the earlier writes of this entry, including those of the same transaction,
+            // because they are already in the tree.
             let beneath = self.stored_unchecked(version, key)?;
             let value = values::inline(&operation.apply(beneath.as_deref()));
             return Ok(self.tree.insert(&key[..], value, number).1);

@@ -1,6 +1,6 @@
 //! Garbage collection of separated values: long values that stay in the log, while the tree holds only a
 //! pointer to them. Finds log segments without live values, so that these segments can be deleted. If a
-//! segment has only a few live values left, moves them into the tree.
+//! segment has only a few live values left, this module moves them into the tree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,8 +20,9 @@ use crate::wal::Position;
 
 /// Longest interval between two scans of a log segment.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(3600);
-/// Time limit for scanning segments in one pass. The limit is needed because memtables are not flushed during
-/// a pass, and after a start all segments are due at once.
+/// Time limit for scanning segments in one pass. Memtables are not flushed during a pass, so a pass must be
+/// short. Without the limit, it would be long after the server starts, when all segments are due for a scan
+/// at once.
 const PASS_TIME: Duration = Duration::from_millis(100);
 /// If less than this percentage of a segment is live, its values are relocated to the tree.
 const LIVE_PERCENT: u64 = 25;
@@ -65,7 +66,8 @@ impl<E> ValueGc<E> {
         self.scans.remove(&segment);
     }
 
-    /// Whether the segment holds a value that can still be read. Scans it only when due.
+    /// Returns whether the segment may hold a value that can still be read. Scans the segment only if a scan
+    /// is due.
     pub(super) fn has_live_values(&mut self, segment: u64, octets: u64) -> Result<bool> {
         let now = Instant::now();
         let scan = self.scans.entry(segment).or_insert_with(|| SegmentScan {
@@ -95,9 +97,9 @@ impl<E> ValueGc<E> {
         Ok(true)
     }
 
-    /// Relocates values to the tree. The transactions have a read conflict range on each key, so a concurrent
-    /// write is never overwritten. If the commit queue is full, the remaining values are relocated after the
-    /// next scan.
+    /// Relocates values to the tree. Each value is rewritten by a transaction with a read conflict range on
+    /// its key, so a concurrent write is never overwritten. If the commit queue is full, the remaining values
+    /// are relocated after the next scan.
     fn relocate_values(&self, segment: u64, live: &[(Bytes, u32)]) {
         let mut moved = 0;
         for (key, length) in live {
@@ -120,8 +122,8 @@ impl<E> ValueGc<E> {
     }
 }
 
-/// Returns the keys whose value is in the segment, with the value's length. Deletes the pointer index keys of
-/// values that are no longer live.
+/// Returns each key that has its current value in the segment, with the value's length. Deletes the pointer
+/// index keys of values that are no longer live.
 fn live_values(store: &LsmStore, segment: u64, visible: u64) -> Result<Vec<(Bytes, u32)>> {
     let begin = values::pointer_index_key(Position { segment, offset: 0 });
     let end = values::pointer_index_key(Position { segment: segment + 1, offset: 0 });

@@ -50,7 +50,7 @@ impl WriteOp {
 /// Encodes a write batch.
 pub(crate) struct WriteBatchBuilder {
     out: BytesMut,
-    // Offset of the batch, after the prefix.
+    // Offset in `out` at which the prefix ends and the batch begins.
     begin: usize,
     transactions: u32,
 }

@@ -1,5 +1,5 @@
-//! Encodes checkpoints. A checkpoint is a stored snapshot, split into blocks by UID. It may be out of date;
-//! message records and counters are authoritative.
+//! Encodes checkpoints. A checkpoint is a stored snapshot of a mailbox, split by UID into blocks (also called
+//! parts). A checkpoint may be out of date; message records and counters are authoritative.
 //!
 //! ```text
 //! version u8 (1)   form u8 (0: columns follow; 1: they would be too long, read the message records instead)
@@ -35,7 +35,8 @@ const RECORDS: u8 = 1;
 /// `g acct mailbox 0`: header of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct CheckpointHeader {
-    /// Every block includes at least the commit with this MODSEQ. Some blocks may include later commits too.
+    /// Every block includes all commits up to and including this MODSEQ. Some blocks may include later
+    /// commits too.
     pub(in crate::mailstore) modseq: ModSeq,
 }
 
@@ -155,7 +156,7 @@ pub(in crate::mailstore) fn decode(
     Ok(Some(runs))
 }
 
-// Reads runs, each a value and its length, until they cover `count` items.
+// Reads runs until they cover `count` items. Each run consists of a value and the length of the run.
 fn read_runs<'a, T>(
     from: &mut Reader<'a>,
     count: u32,
