@@ -53,8 +53,8 @@ impl MailboxName {
         is_root && levels.next().is_some_and(|level| level.contains('@'))
     }
 
-    /// Returns the name as other users see it, below a prefix that ends in a separator. The result may exceed
-    /// the limits on length and levels.
+    /// Returns the name as other users see it: `prefix` followed by this name. `prefix` must end in a
+    /// separator. The result may exceed the limits on length and levels.
     pub fn below(&self, prefix: &str) -> Self {
         Self(format!("{prefix}{}", self.0).into())
     }
@@ -70,7 +70,7 @@ impl MailboxName {
     }
 
     /// Returns the name in Unicode form NFC (RFC 9051 §5.1), in which the names of new mailboxes are stored.
-    /// Earlier releases stored names as clients sent them.
+    /// Older names may be in any form, because earlier releases stored names as clients sent them.
     pub fn composed(&self) -> Self {
         Self(ComposingNormalizerBorrowed::new_nfc().normalize(&self.0).into())
     }
@@ -85,8 +85,9 @@ impl MailboxName {
         self.0.strip_prefix(&*other.0).is_some_and(|rest| rest.starts_with(Self::SEPARATOR))
     }
 
-    /// Returns this name after `from` was renamed to `to`. `from` must be this name or one of its superiors.
-    /// Fails with `Invalid` if this name does not start with `from`, or if the result exceeds a limit.
+    /// Returns the name that this mailbox gets when `from` is renamed to `to`. `from` must be this name or
+    /// one of its superiors. Fails with `Invalid` if this name does not start with `from`, or if the result
+    /// exceeds a limit.
     pub fn renamed(&self, from: &Self, to: &Self) -> Result<Self> {
         match self.0.strip_prefix(&*from.0) {
             Some(rest) => format!("{}{rest}", to.0).parse(),

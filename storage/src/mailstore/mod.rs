@@ -1,5 +1,6 @@
-//! The mail store stores mailboxes and messages using `kv` transactions. It maintains UIDs, MODSEQs and
-//! UIDVALIDITY as RFC 9051 and RFC 7162 require. The layers above it handle the syntax of the protocols.
+//! The mail store keeps mailboxes and messages in the database, using `kv` transactions. It maintains UIDs,
+//! MODSEQs and UIDVALIDITY as RFC 9051 and RFC 7162 require. The layers above it handle the syntax of the
+//! protocols.
 //!
 //! Reading order:
 //! - names, counters, flags, messages and quota as callers see them

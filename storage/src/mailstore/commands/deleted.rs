@@ -1,5 +1,5 @@
 //! Lists the expunged messages that are still retained, and restores them. The lists leave out messages that
-//! were only moved within the account, and messages that have already been restored.
+//! were expunged by a move within the account, and messages that have already been restored.
 
 use std::collections::BTreeMap;
 
@@ -49,8 +49,8 @@ pub struct DeletedMessage {
 }
 
 impl MailStore {
-    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox appears
-    /// once a deferred task has emptied it. Fails with `NotFound` if there is no such account.
+    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox is listed
+    /// once a deferred task has expunged its messages. Fails with `NotFound` if there is no such account.
     pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
         read_account(&mut self.inner.db.begin(), account).await?;
         let mut counts = BTreeMap::<MailboxId, (u64, Timestamp)>::new();
@@ -135,8 +135,8 @@ impl MailStore {
 
     /// Adds deleted messages to a mailbox of the same account, with new UIDs. They keep their dates and all
     /// flags except `\Deleted`. Each message is restored only once, so the call can be repeated after an
-    /// error. Returns the number of restored messages. May fail with `NotFound` (no target mailbox) or
-    /// `OverQuota`.
+    /// error. Returns the number of restored messages. May fail with `NotFound` (the mailbox `to` does not
+    /// exist) or `OverQuota`.
     pub async fn restore(&self, from: MailboxKey, uids: &[Uid], to: MailboxId, limits: Quota) -> Result<u64> {
         let to = MailboxKey { account: from.account, mailbox: to };
         let mut left = uids.to_vec();

@@ -1,5 +1,5 @@
-//! Delivers messages. Deliveries to the same mailbox that arrive during a commit share the next transaction.
-//! A delivery is never delayed in order to fill a batch.
+//! Delivers messages. While a commit to a mailbox is running, further deliveries to that mailbox wait in a
+//! queue. They then share the next transaction. A delivery is never delayed in order to fill a batch.
 
 use tokio::sync::oneshot;
 
@@ -129,8 +129,8 @@ impl MailStore {
         let (mut filed_octets, mut results) = (0, Vec::with_capacity(deliveries.len()));
         for delivery in deliveries {
             if let Some(earlier) = idempotency::load_result(tx, delivery.operation).await? {
-                // This delivery was already committed. If that commit reported an unknown outcome, the
-                // mailbox's in-memory view does not contain the message.
+                // This delivery was already committed. If that commit ended with `CommitUnknown`, the message
+                // was never added to the mailbox's in-memory view, so the view must be refreshed.
                 self.inner.views.mark_stale(mailbox);
                 results.push(Ok(earlier));
                 continue;
@@ -138,7 +138,8 @@ impl MailStore {
             let size = delivery.message.size_octets();
             if room.as_ref().is_none_or(|(limits, _)| *limits != delivery.limits) {
                 let mut fresh = QuotaHeadroom::read(tx, mailbox.account, domain, delivery.limits).await?;
-                // The usage does not include the messages of this transaction yet.
+                // The usage that was just read does not include the messages that this transaction has stored
+                // so far.
                 fresh.deduct(filed_octets);
                 room = Some((delivery.limits, fresh));
             }

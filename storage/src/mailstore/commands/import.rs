@@ -1,5 +1,5 @@
-//! Imports messages from other mail servers. The transaction that stores a message also records its id, so a
-//! message that is imported several times is stored only once.
+//! Imports messages from other mail servers. The transaction that stores a message also records the message's
+//! import id, so a message that is imported several times is stored only once.
 
 use crate::kv::Transaction;
 use crate::kv::key::subspace;
@@ -18,8 +18,8 @@ use crate::{Error, Result};
 type Outcomes = Vec<Result<ImportOutcome>>;
 
 impl MailStore {
-    /// For each id, returns the content hash of the message if the account has imported it. Accepts at most
-    /// [`IMPORT_LOOKUPS`] ids at once.
+    /// For each id, returns the content hash of the message with that id, or `None` if the account has not
+    /// imported that message. Accepts at most [`IMPORT_LOOKUPS`] ids at once.
     pub async fn imported(&self, account: AccountId, ids: &[ImportId]) -> Result<Vec<Option<ImportId>>> {
         if ids.len() > IMPORT_LOOKUPS {
             return Err(Error::TooLarge(

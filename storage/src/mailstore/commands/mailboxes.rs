@@ -1,5 +1,5 @@
-//! Creates, renames, deletes and lists mailboxes. Names and special uses have keys of their own, separate
-//! from the counters, so that LIST and deliveries never conflict.
+//! Creates, renames, deletes and lists mailboxes. A mailbox's name and special use are stored under different
+//! keys than its counters, so that LIST never conflicts with a delivery.
 
 use std::collections::HashSet;
 
@@ -46,7 +46,7 @@ fn exists() -> Error {
 }
 
 /// Rejects names in the namespace that is reserved for the mailboxes of other accounts. If the account
-/// created its own mailbox there, that mailbox would be hidden.
+/// created its own mailbox there, clients could not see that mailbox.
 fn check_is_own(name: &MailboxName) -> Result<()> {
     match name.is_in_other_account() {
         true => Err(Error::Invalid("the name is reserved for mailboxes of other accounts".into())),
@@ -123,9 +123,9 @@ impl MailStore {
         self.rename_mailbox_for(account, account, (from, to)).await
     }
 
-    /// Like [`Self::rename_mailbox`], on behalf of a user that need not be the owner. `Denied` unless the
-    /// user may delete the mailbox and all its inferiors, and may create mailboxes at the destination
-    /// (RFC 4314 §4).
+    /// Like [`Self::rename_mailbox`], on behalf of a user that need not be the owner. Fails with `Denied`
+    /// unless the user may delete the mailbox and all its inferiors, and may create mailboxes at the
+    /// destination (RFC 4314 §4).
     pub async fn rename_mailbox_for(
         &self,
         user: AccountId,
@@ -167,8 +167,9 @@ impl MailStore {
                     return Err(exists());
                 }
                 tx.set(keys::name(account, &name), id.0.to_be_bytes().to_vec());
-                // UIDVALIDITY stays (RFC 9051 §6.3.6). It is unique within the account, so no earlier mailbox
-                // with the new name can have had the same UIDVALIDITY.
+                // The mailbox keeps its UIDVALIDITY (RFC 9051 §6.3.6). This is safe because each value is
+                // unique within the account: no earlier mailbox with the new name can have had the same
+                // UIDVALIDITY.
                 mailbox.name = name;
                 tx.set(keys::mailbox(MailboxKey { account, mailbox: id }), mailbox.encode());
             }
@@ -286,8 +287,8 @@ impl MailboxRecord {
     }
 }
 
-/// Creates a mailbox. Its UIDVALIDITY is the Unix time, but at least one more than the last UIDVALIDITY that
-/// the account assigned.
+/// Creates a mailbox. Its UIDVALIDITY is the Unix time, or the account's last UIDVALIDITY plus one if that is
+/// larger.
 pub(in crate::mailstore) fn insert_mailbox(
     tx: &mut Transaction,
     account: AccountId,
@@ -313,7 +314,8 @@ pub(in crate::mailstore) fn insert_mailbox(
 ///
 /// The renamed mailbox keeps its id and contents, and gets a new UIDVALIDITY. The empty mailbox has a new id,
 /// but continues from the old UIDNEXT and MODSEQ, so that it can keep the old UIDVALIDITY. If the UID range
-/// is nearly used up, the empty mailbox gets the new UIDVALIDITY instead, and its UIDs begin at 1.
+/// is nearly used up, it is the other way round: the renamed mailbox keeps the old UIDVALIDITY, and the empty
+/// mailbox gets the new one and starts at UID 1.
 pub(in crate::mailstore) async fn replace_mailbox(
     tx: &mut Transaction,
     account: AccountId,
@@ -346,7 +348,7 @@ pub(in crate::mailstore) async fn replace_mailbox(
         tx.set(key, moved.encode());
     }
     if let Some(acl) = acl {
-        // The new mailbox gets the same access control list as the old one.
+        // The new, empty mailbox gets the access control list that the renamed mailbox had before the rename.
         write_acl(tx, record.domain, new, Some(&acl)).await?;
     }
     // RFC 5464 §4.1: the annotations are copied, so that both mailboxes have them.

@@ -1,7 +1,7 @@
 //! Locks the maildrop of an account for one node of a cluster (RFC 1939 §4). The lock records which process
 //! holds it. Like a claim on a queue entry, the lock is valid as long as that process has a heartbeat. The
-//! lock itself needs no renewal. A restore or a migration invalidates all locks, because heartbeats are not
-//! copied.
+//! lock itself needs no renewal. Restoring a backup or migrating to another database invalidates all locks,
+//! because heartbeats are not copied.
 
 use crate::Result;
 use crate::kv::Transaction;
@@ -12,9 +12,9 @@ use crate::queue::{Incarnation, heartbeat_key};
 use crate::types::AccountId;
 
 impl MailStore {
-    /// Locks the maildrop for `holder`. Returns false if another running process has the lock. The caller
-    /// must itself exclude other sessions of its own process. A server that is not part of a cluster does not
-    /// store the lock. Fails with `NotFound` if the account is deleted.
+    /// Locks the maildrop for `holder`. Returns false if another running process has the lock. The lock does
+    /// not exclude sessions of the same process from each other; the caller must do that. A server that is
+    /// not part of a cluster does not store the lock. Fails with `NotFound` if the account is deleted.
     pub async fn lock_maildrop(&self, account: AccountId, holder: Incarnation) -> Result<bool> {
         if self.inner.config.single_node {
             return Ok(true);

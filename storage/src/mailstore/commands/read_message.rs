@@ -153,9 +153,10 @@ impl MessageReader {
         stream::iter(prefix.map(Ok)).chain(body).boxed()
     }
 
-    /// Like [`Self::read`], but waits until the first octets of the body are available. This is for protocols
-    /// that announce a length before the octets and cannot report an error afterwards. Reads at most
-    /// `ahead_octets` of the body in advance; a value below 64 KiB counts as 64 KiB.
+    /// Like [`Self::read`], but waits until the first octets of the body are available, so that an unreadable
+    /// body fails this call. This is for protocols that announce a length before they send the octets, and
+    /// cannot report an error after that announcement. Reads at most `ahead_octets` of the body in advance; a
+    /// value below 64 KiB counts as 64 KiB.
     pub async fn read_prefetched(
         &self,
         range: Range<u64>,

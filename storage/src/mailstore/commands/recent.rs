@@ -1,5 +1,5 @@
-//! `\Recent` (RFC 3501 §2.3.2): each mailbox has a mark, the first UID that was not reported as recent to any
-//! session. The mark advances only when new messages are reported to a session.
+//! `\Recent` (RFC 3501 §2.3.2): each mailbox stores a mark, which is the first UID that has not yet been
+//! reported as recent to any session. The mark advances only when new messages are reported to a session.
 
 use crate::kv::Transaction;
 use crate::kv::record::Record;
@@ -16,9 +16,9 @@ impl MailStore {
         decode(self.inner.db.begin().get_snapshot(&key).await?.as_deref())
     }
 
-    /// Returns the same as [`Self::first_recent`], and marks all messages below `uid_next` as reported. If
-    /// several sessions call this, on the same node or on different nodes, each message is recent for only
-    /// one of them. Fails with `NotFound` if the mailbox does not exist.
+    /// Marks all messages below `uid_next` as reported. Returns the value that [`Self::first_recent`] had
+    /// before the call. If several sessions call this, on the same node or on different nodes, each message
+    /// is recent for only one of them. Fails with `NotFound` if the mailbox does not exist.
     pub async fn claim_recent(&self, account: AccountId, mailbox: MailboxId, uid_next: u32) -> Result<u32> {
         let known = self.first_recent(account, mailbox).await?;
         if known >= uid_next {

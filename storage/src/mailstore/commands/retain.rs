@@ -1,6 +1,6 @@
 //! Stores octets that are not part of a message yet, such as attachments uploaded for a draft. They are
-//! stored like a message that was expunged at once: no mailbox shows them, and they are purged like other
-//! expunged messages.
+//! stored like a message that was expunged immediately after it was added: no mailbox shows them, and they
+//! are purged like other expunged messages.
 
 use std::time::Duration;
 
@@ -17,8 +17,9 @@ use crate::{Error, Result};
 
 impl MailStore {
     /// Stores a message that no mailbox shows. [`Self::record`] and [`Self::read`] can still find it. It is
-    /// kept for [`UPLOAD_RETENTION`], plus up to two days. It does not count towards the quota; the call
-    /// fails with `OverQuota` only if the account exceeds [`UPLOAD_OCTETS_PER_DAY`].
+    /// kept for [`UPLOAD_RETENTION`], plus up to two days, because purges work on whole days. It does not
+    /// count towards the quota; the call fails with `OverQuota` only if the account exceeds
+    /// [`UPLOAD_OCTETS_PER_DAY`].
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };
         message.check()?;

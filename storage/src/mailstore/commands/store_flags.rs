@@ -111,9 +111,9 @@ impl StoredFlagChange {
 
 impl MailStore {
     /// Changes the flags of the messages in `uids` that exist. If `unchanged_since` is given, skips messages
-    /// with a later MODSEQ. Large sets take several commits; each message is changed within a single commit.
-    /// Fails with `NotFound` if the mailbox does not exist, and with `TooLarge` if the mailbox or a message
-    /// would have too many keywords.
+    /// with a later MODSEQ. Large sets take several commits; all changes to one message are made in the same
+    /// commit. Fails with `NotFound` if the mailbox does not exist, and with `TooLarge` if the mailbox or a
+    /// message would have too many keywords.
     #[expect(clippy::too_many_arguments, reason = "account, mailbox, messages, change and condition")]
     pub async fn store_flags(
         &self,
@@ -127,7 +127,7 @@ impl MailStore {
         self.store_flags_of(MailboxKey { account, mailbox }, store).await
     }
 
-    /// As [`Self::store_flags`], for a user that may have `\Seen` flags of its own.
+    /// Like [`Self::store_flags`], but also supports per-user `\Seen` flags; see [`StoreFlags::own_seen`].
     pub async fn store_flags_of(
         &self,
         mailbox: MailboxKey,

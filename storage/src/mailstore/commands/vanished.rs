@@ -10,8 +10,8 @@ use crate::types::{AccountId, MailboxId, MailboxKey, ModSeq, Uid, UidSet};
 
 impl MailStore {
     /// Returns the UIDs expunged after `since` (VANISHED, RFC 7162 §3.2.6), and whether the list is complete.
-    /// The list is incomplete if the change log does not reach back to `since`. In that case, any UID missing
-    /// from the mailbox may have been expunged after `since`.
+    /// The list is incomplete if the change log does not reach back to `since`, or if data was lost after
+    /// `since`. In both cases, any UID missing from the mailbox may have been expunged after `since`.
     pub async fn vanished(
         &self,
         account: AccountId,

@@ -38,9 +38,9 @@ fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
 
 impl MailStore {
     // Deletes the messages that were expunged from the mailbox up to `cutoff`. If the account has a legal
-    // hold, deletes only uploads (see `MailStore::retain`) and the records of moved messages. A task for
-    // today then replaces this task, so that the held messages are checked again later and old tasks do not
-    // pile up.
+    // hold, deletes only uploads (see `MailStore::retain`) and the records left by moved messages. Under a
+    // hold, this task is also replaced by a purge task dated today, so that the held messages are checked
+    // again later and old tasks do not pile up.
     pub(super) async fn purge(
         &self,
         day: u32,
@@ -58,7 +58,8 @@ impl MailStore {
                 let kept = tx.range(from.clone(), step(DEFERRED_STEP_MESSAGES)).collect().await?;
                 for (key, value) in &kept {
                     let expunged = unless_damaged(key, ExpungedMessage::decode(value))?;
-                    // Messages that were expunged on later days have tasks of their own.
+                    // Skip messages that were expunged after `cutoff`. The purge task of a later day deletes
+                    // them.
                     let Some(expunged) = expunged.filter(|expunged| expunged.at <= cutoff) else { continue };
                     if is_held && !expunged.moved {
                         continue;
@@ -82,8 +83,8 @@ impl MailStore {
         Ok(true)
     }
 
-    // Completes the task. If the mailbox is deleted and its last message was purged, its remaining records
-    // are deleted too.
+    // Completes the task. If the mailbox is deleted and its last message was purged, the mailbox's remaining
+    // records are deleted too.
     async fn end_purge(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<()> {
         let end = async |tx: &mut Transaction| {
             tx.clear(work.key());
@@ -121,8 +122,9 @@ impl MailStore {
         loop {
             let from = left.clone();
             let drain = async |tx: &mut Transaction| {
-                // This read adds a conflict range, so that a second worker cannot overwrite the record of a
-                // message that was restored meanwhile.
+                // This read adds a conflict range, in case two workers run this task. Otherwise the slower
+                // worker could overwrite the record of a message that was restored after the faster worker
+                // had expunged it.
                 let options = RangeOptions { snapshot: false, ..step(DEFERRED_STEP_MESSAGES) };
                 let messages = tx.range(from.clone(), options).collect().await?;
                 for (key, value) in &messages {
@@ -154,7 +156,8 @@ impl MailStore {
             while !self.erase_batch(space, account).await? {}
         }
         let of_messages = [subspace::SUMMARY, subspace::CHANGE, subspace::OUTLINE, subspace::IMPORTED];
-        // These subspaces need batches too, because there may be any number of deleted mailboxes.
+        // These subspaces must be cleared in batches too, because there may be any number of deleted
+        // mailboxes.
         let of_mailboxes = [subspace::COUNTERS, subspace::KEYWORD, subspace::MAILBOX, subspace::MAILBOX_NAME];
         for space in of_messages.into_iter().chain(of_mailboxes) {
             self.inner.db.clear_range_in_batches(keys::all_of_account(space, account)).await?;

@@ -27,7 +27,7 @@ enum Kinds {
 
 impl MailStore {
     /// Starts the background workers, which end soon after `stop` is cancelled. All purges of a day become
-    /// due at midnight. They have a worker of their own, so that they do not delay other work.
+    /// due at midnight. Purges therefore have a separate worker, so that they do not delay other work.
     pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
         tasks.spawn(self.clone().work_until(stop.clone(), Kinds::Purges));
         tasks.spawn(self.clone().work_until(stop, Kinds::Others));
@@ -55,7 +55,8 @@ impl MailStore {
     }
 
     async fn run_due_purges(&self, now: Timestamp) -> Result<usize> {
-        // Purge only days that ended before the cutoff, so that each day's expunged messages are read once.
+        // Purge only days that ended before the cutoff, so that one run can delete all messages expunged on
+        // such a day and need not read them again.
         let due = DeferredTask::due_purges(self.cutoff(now).day().saturating_sub(1));
         self.work_through(due, now, PURGES_CONCURRENCY).await
     }
@@ -126,8 +127,8 @@ impl MailStore {
     }
 
     // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
-    // entries, so that a concurrent reader can detect the gap and never misses a change. At worst, the reader
-    // gets more changes than it needs.
+    // entries, so that a concurrent reader can detect the gap and never misses a change. A reader that
+    // detects a gap gets, at worst, more changes than it needs.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
         let shorten = async |tx: &mut Transaction| {
@@ -141,12 +142,14 @@ impl MailStore {
             drop(entries);
             let Some(oldest) = oldest.filter(|_| count == CHANGE_LOG_COMMITS) else { return Ok(None) };
             let low_water = keys::modseq_of(&oldest)?;
-            // Another worker may have trimmed further; the position never decreases.
+            // Use `max`, because another worker may have trimmed further and `trimmed_through` must never
+            // decrease.
             tx.max(keys::trimmed_through(mailbox), low_water.0);
             Ok(Some(low_water))
         };
         if let Some(low_water) = self.inner.db.run(shorten).await? {
-            // An entry may have several parts. Delete all its parts, and all earlier entries.
+            // An entry may have several parts. Delete all parts of the entry at `low_water`, and all earlier
+            // entries.
             let after = keys::change(mailbox, ModSeq(low_water.0 + 1), 0);
             self.inner.db.clear_range_in_batches(KeyRange::new(log.begin.clone(), after)).await?;
         }

@@ -1,5 +1,6 @@
-//! Records UIDNEXT of each mailbox during recovery from a data loss. If a lost node stored messages with UIDs
-//! at or above that value, they exist only on that node. `crate::standby::AccountMerge` can merge them later.
+//! Records UIDNEXT of each mailbox during recovery from a data loss. A lost node may have stored messages
+//! with UIDs at or above that value. Such messages exist only on that node. `crate::standby::AccountMerge`
+//! can later merge them into this store.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -8,8 +9,9 @@
 //!
 //! The records stay when a mailbox is deleted, so that a merge does not restore that mailbox's old messages.
 //!
-//! If another loss interrupts a recovery, the records of the first loss stay incomplete. No client is served
-//! until a recovery finishes, so the records of the later loss are valid for the remaining mailboxes.
+//! If another loss interrupts a recovery, the records of the first loss stay incomplete. For the mailboxes
+//! that have no record of the first loss, the records of the later loss are used. They are valid because no
+//! client is served until a recovery finishes, so UIDNEXT cannot have advanced in between.
 
 use bytes::Bytes;
 
@@ -51,8 +53,8 @@ async fn next_started(tx: &mut Transaction, loss: u64) -> Result<Option<(u64, bo
     Ok(Some((loss, key.rest().is_empty())))
 }
 
-/// Returns the number of the first recorded loss after `loss`, or `None` if no recovery has finished since.
-/// If several losses happen without a server start between them, only the last one is recorded.
+/// Returns the number of the first recorded loss after `loss`, or `None` if no recovery from a later loss has
+/// finished. If several losses happen without a server start between them, only the last one is recorded.
 pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, mut loss: u64) -> Result<Option<u64>> {
     let mut first = None;
     while let Some((next, is_complete)) = next_started(tx, loss).await? {
@@ -65,13 +67,15 @@ pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, mut loss: 
     Ok(None)
 }
 
-/// Returns the first UID of the mailbox that may have been lost: 1 if the mailbox was created after the loss.
+/// Returns the first UID of the mailbox that may have been lost. Returns 1 if the mailbox was created after
+/// the loss.
 pub(in crate::mailstore) async fn first_lost_uid(
     tx: &mut Transaction,
     mut loss: u64,
     mailbox: MailboxKey,
 ) -> Result<Uid> {
-    // The earliest record counts: later ones include the UIDs that the interrupted recovery skipped.
+    // Use the mailbox's earliest record. UIDNEXT in later records is too high, because the interrupted
+    // recovery has already skipped UIDs.
     let mut value = tx.get_snapshot(&key(loss, mailbox)).await?;
     while value.is_none() && tx.get_snapshot(&of_loss(loss).finish()).await?.is_none() {
         let Some((next, _)) = next_started(tx, loss).await? else { break };

@@ -1,8 +1,8 @@
 //! The search index finds the messages of a mailbox that contain a text. It consists of immutable parts. Each
 //! part covers a range of UIDs and is stored in the body store, like a message body. A part contains the
 //! words of its messages, the list of messages for each word, and the text itself, which is used to verify
-//! phrases. Messages that no part covers are searched directly by the caller, so a missing part makes a
-//! search slower, never incomplete.
+//! phrases. If no part covers a message, the caller searches that message without the index, so a missing
+//! part makes a search slower, never incomplete.
 //!
 //! Reading order: `words` (splits a text into words), `pattern` (turns a search string into terms), `doc_set`
 //! (sets of messages), `word_table` (the inverted index of a part), `builder` (builds a word table),

@@ -1,9 +1,9 @@
 //! Turns a needle (the text searched for) into terms that must occur in the words of a message. For phrases,
 //! the text of the message must be checked as well.
 //!
-//! A needle with a single word occurs in a message if and only if one of the message's words contains it. If
-//! a needle has several words, the first must be the end of a word of the message, the last must be the
-//! beginning of a word, and the words between them must be whole words.
+//! A needle with a single word occurs in a message if and only if one of the message's words contains the
+//! needle. If a needle has several words, its first word must be a suffix of a word in the message, and its
+//! last word must be a prefix of one. The words between them must match whole words.
 
 use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 

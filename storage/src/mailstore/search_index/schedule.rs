@@ -1,7 +1,7 @@
 //! The lists of mailboxes that are due for indexing. A mailbox is added only once per [`INDEX_DUE_MESSAGES`]
 //! new messages, so that the index adds almost no work to deliveries. Mailboxes that have received messages
-//! with attached documents are in a list of their own, because the text of documents can be searched only
-//! through the index.
+//! with attached documents are added to a separate list immediately, because the text of documents can be
+//! searched only through the index.
 
 use bytes::Bytes;
 
@@ -102,8 +102,9 @@ impl MailStore {
         Ok(all)
     }
 
-    /// Removes a mailbox from the list, after everything below `uid_next` was indexed. The mailbox stays in
-    /// the list if enough messages have been added since then.
+    /// Removes a mailbox from the list of due mailboxes. The caller has indexed all its messages below
+    /// `uid_next`. The mailbox stays in the list if it has meanwhile received enough new messages to be due
+    /// again.
     pub async fn indexing_finished(&self, due: &DueMailbox, uid_next: u32) -> Result<()> {
         let finish = self.inner.db.run_idempotent(async |tx| {
             let now = match read_counters(tx, due.mailbox).await {
@@ -132,8 +133,9 @@ impl MailStore {
         postpone.await
     }
 
-    /// Lists all mailboxes as due, unless that was already done for this version of the text extraction. This
-    /// is needed after an upgrade, when existing mail is either not indexed or indexed by another version.
+    /// Lists all mailboxes as due, unless that was already done for `text_version`, the version of the text
+    /// extraction. The call is needed after an upgrade, when existing mail either has no index or was indexed
+    /// with another version of the text extraction.
     pub async fn schedule_existing_mail(&self, text_version: u8) -> Result<()> {
         let done = self.inner.db.begin().get_snapshot(&records::scheduled()).await?;
         let done = done.map(|value| ScheduledRecord::decode(&value)).transpose()?;
