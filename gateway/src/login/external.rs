@@ -36,7 +36,8 @@ impl ExternalDirectories {
 
     /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
     /// password with the account's hashes and found no match. Returns `None` if the password was not accepted
-    /// and this node has computed no hash, for example after a failed LDAP bind.
+    /// and this node has computed no hash, for example after a failed LDAP bind. The caller then verifies a
+    /// dummy hash, so that the refusal takes the usual time.
     pub(super) async fn check(
         &self,
         address: &Address,

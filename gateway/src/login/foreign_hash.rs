@@ -25,8 +25,8 @@ const SHA_CRYPT_ROUNDS: u32 = 5000;
 
 const MD5_OCTETS: usize = 16;
 
-/// Accepted lengths of a PBKDF2 hash. Every prefix of such a hash is valid too, so a very short one would
-/// match wrong passwords. A longer one takes more time to verify.
+/// Accepted lengths of a PBKDF2 hash. A truncated PBKDF2 hash still verifies, so a very short hash would also
+/// match wrong passwords. The upper limit exists because the time to verify a hash grows with its length.
 const PBKDF2_OCTETS: RangeInclusive<usize> = 16..=64;
 
 /// A hash that can be verified at an acceptable cost.
@@ -38,7 +38,7 @@ pub(super) enum ForeignHash<'a> {
         salt: &'a str,
         hash: &'a str,
     },
-    /// The octets of the digest, then the salt, which may be empty.
+    /// A SHA digest. `octets` holds the digest followed by the salt, which may be empty.
     Digest {
         algorithm: &'static digest::Algorithm,
         octets: Vec<u8>,
@@ -49,7 +49,7 @@ pub(super) enum ForeignHash<'a> {
     },
     /// An MD5 digest and its salt, laid out as in `Digest`.
     Md5(Vec<u8>),
-    /// The SHA-256 digest of the salt followed by the password.
+    /// hMailServer's format: `hash` is SHA-256 over the concatenation of salt and password.
     HMailServer {
         salt: Vec<u8>,
         hash: Vec<u8>,
@@ -62,8 +62,9 @@ pub(super) enum ForeignHash<'a> {
     },
 }
 
-/// Removes a Dovecot prefix such as `{BLF-CRYPT}` if the rest of the hash begins with `$`. Such a hash names
-/// its own algorithm. `{PBKDF2}` is kept, because the `$1$` that follows it would be read as MD5-crypt.
+/// Removes a Dovecot prefix such as `{BLF-CRYPT}` if the rest of the hash begins with `$`. The text after
+/// that `$` already identifies the algorithm. `{PBKDF2}` is kept, because the `$1$` that follows it would be
+/// read as MD5-crypt.
 pub(super) fn without_prefix(hash: &str) -> &str {
     match hash.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
         Some((scheme, rest)) if rest.starts_with('$') && !scheme.eq_ignore_ascii_case("PBKDF2") => rest,

@@ -49,8 +49,8 @@ pub enum LdapUser {
         filter: String,
         /// DN to bind as for the search, and a file with that DN's password; `None` for an anonymous search.
         reader: Option<(String, PathBuf)>,
-        /// Attribute that contains the password hashes, which Sterna then verifies itself. If `None`, Sterna
-        /// binds as the user instead.
+        /// Attribute that contains the password hashes. If it is set, Sterna reads the hashes and verifies
+        /// the password itself. If it is `None`, Sterna checks the password by binding as the user.
         hash_attribute: Option<String>,
     },
 }
@@ -149,7 +149,7 @@ impl LdapDirectory {
 }
 
 /// Returns the password hashes in the entry's only attribute. A missing attribute is an error and does not
-/// count as a wrong password, because a server also omits the attribute if the DN that searches has no
+/// count as a wrong password. The attribute may exist: a server omits it if the DN used for the search has no
 /// permission to read it.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
     let hashes: Vec<_> = entry.attrs.into_values().flatten().map(Secret::new).collect();

@@ -48,9 +48,9 @@ pub enum PasswordError {
     Cost,
 }
 
-/// Normalizes a password, so that it has the same octets when it is typed on another keyboard. Applies the
-/// OpaqueString profile (RFC 8265 §4.2): maps all spaces to ASCII space, applies NFC, and rejects control
-/// characters. RFC 4616 requires SASLprep, but OpaqueString has since replaced that profile.
+/// Normalizes a password, so that it has the same octets regardless of the keyboard on which it is typed.
+/// Applies the OpaqueString profile (RFC 8265 §4.2): maps all spaces to ASCII space, applies NFC, and rejects
+/// control characters. RFC 4616 requires the older SASLprep profile, which OpaqueString has replaced.
 pub fn normalize(password: &str) -> Result<Secret<String>, PasswordError> {
     if password.is_empty() || password.len() > limits::PASSWORD_OCTETS {
         return Err(PasswordError::Unusable);
@@ -95,8 +95,8 @@ fn is_usable(hash: &PasswordHash<'_>) -> bool {
         })
 }
 
-/// Priority of a password check. Password guessing gets low priority, so that it cannot delay clients from
-/// known sources.
+/// Priority of a password check. Logins from unknown sources get low priority, so that password guessing
+/// cannot delay clients from known sources.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CheckPriority {
     /// The login succeeded from this source before, or the caller is an administrator.
@@ -117,8 +117,8 @@ pub struct PasswordPool {
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
     params: Params,
-    /// A hash that is verified for unknown accounts, so that the response time does not reveal whether an
-    /// account exists.
+    /// Passwords for unknown accounts are checked against this hash, so that the response time does not
+    /// reveal whether an account exists.
     dummy_hash: Arc<Secret<String>>,
 }
 
@@ -172,8 +172,8 @@ impl PasswordPool {
     }
 
     /// Returns whether the hash should be replaced at the next login. That is the case if it was imported
-    /// from another server, or if its cost is lower than the configured cost. A costlier hash is kept, since
-    /// nodes may have different settings.
+    /// from another server, or if its cost is lower than the configured cost. A hash with a higher cost is
+    /// kept, because it may come from a node with different settings.
     pub fn is_outdated(&self, hash: &str) -> bool {
         let Ok(parsed) = PasswordHash::new(without_prefix(hash)) else { return true };
         let work = |params: &Params| u64::from(params.m_cost()) * u64::from(params.t_cost());

@@ -1,6 +1,7 @@
-//! Rate limit for failed logins. One limit applies to each (login, source) pair, and another to each source
-//! across all logins. The throttle also ranks the attempts that it allows. It uses bounded memory. The caller
-//! supplies the time.
+//! Rate limit for failed logins. One limit applies to each (login, source) pair, where "login" means the
+//! login name. Another limit applies to each source across all login names. The throttle also ranks the
+//! attempts that it allows, which decides the order of their password checks. Its memory use is bounded. The
+//! caller supplies the current time.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -18,14 +19,14 @@ pub(super) type Key = [u8; 16];
 pub(super) struct AttemptKeys {
     /// Hash of login and source.
     pub(super) login_source: Key,
-    /// Hashes of the source and of the larger networks that an ISP may give to one customer. Each hash is
-    /// paired with a factor; the limit for that network is the limit per source times the factor. The list is
-    /// empty if the source is exempt from the limit per source.
+    /// Hashes of the source and of the larger networks around it that an ISP may give to one customer. Each
+    /// hash is paired with a factor; the limit for that network is the limit per source times the factor. The
+    /// list is empty if the source is exempt from the limit per source.
     pub(super) sources: [Option<(Key, usize)>; 3],
     /// Keyed hash of login and password. It ensures that the same wrong password is counted only once.
     pub(super) fingerprint: u64,
-    /// The login's hash, paired with the password's hint. A hint is 16 bits of a keyed hash of the password.
-    /// `None` if the client has sent no password.
+    /// A keyed hash of the login name, paired with the password's hint. A hint is 16 bits of a keyed hash of
+    /// the password. `None` if the client has sent no password.
     pub(super) hint: Option<(Key, u16)>,
 }
 
@@ -49,9 +50,9 @@ pub(super) enum Verification {
     Wrong,
     /// The password could not be verified.
     Unchecked,
-    /// The check was evicted from a full queue. The attempt stays counted for the login, since the password
-    /// was probably wrong: a correct password would have had a better rank. The client may repeat the
-    /// attempt.
+    /// The check was evicted from a full queue. The attempt still counts towards the limit of its (login,
+    /// source) pair, because the password was probably wrong: a correct password would have matched its hint
+    /// and had a better rank. The client may repeat the attempt.
     Evicted,
 }
 
@@ -101,9 +102,9 @@ impl Throttle {
         }
     }
 
-    /// Decides whether to verify an attempt. The login's limit counts the attempt as failed until
-    /// [`Throttle::finish`] reports otherwise. The source's limit counts the attempt only after it has
-    /// failed, since many users may log in at the same time from one address.
+    /// Decides whether to verify an attempt. For the limit of the (login, source) pair, the attempt counts as
+    /// failed until [`Throttle::finish`] records another result. For the limit of the source, the attempt
+    /// counts only after it has failed, because many users may log in at the same time from one address.
     pub(super) fn begin(&mut self, attempt: AttemptKeys, now: Instant) -> Decision {
         let known = self.known.live(&attempt.login_source, now).is_some();
         let max = most_failures(known);
@@ -162,8 +163,8 @@ impl Throttle {
         let known = self.known.live(&attempt.login_source, now).is_some();
         match outcome {
             Verification::Wrong => {
-                // Drop a hint that this wrong password matches. Otherwise the password would get the best
-                // rank from any source.
+                // If this wrong password matches the login's hint, drop the hint. Otherwise an attacker could
+                // send the same password from any source and always get the best rank.
                 if let Some(login) = self.matching_hint(attempt, now) {
                     self.hints.end(&login, now);
                 }
@@ -195,8 +196,8 @@ impl Throttle {
         (*self.hints.live(&login, now)? == hint).then_some(login)
     }
 
-    /// Adds the attempt to its source's counts if `is_counted` is set. Otherwise removes the attempt from
-    /// these counts.
+    /// If `is_counted` is set, counts the attempt in `unsuccessful`, for its source and for the larger
+    /// networks. Otherwise removes the attempt from these counts.
     fn count_unsuccessful(&mut self, attempt: AttemptKeys, is_counted: bool, now: Instant) {
         let Some(tried) = self.tried(attempt, now).filter(|tried| tried.is_counted != is_counted) else {
             return;
@@ -210,8 +211,9 @@ impl Throttle {
 
     fn failed(&mut self, attempt: AttemptKeys, max: usize, now: Instant) {
         for (source, share) in attempt.sources.into_iter().flatten() {
-            // The first failure starts the window in which failures are counted. The failure that reaches the
-            // limit restarts the window, so that the lock has its full duration.
+            // The first failure starts the window in which failures are counted. A lock lasts until the
+            // window ends, so the failure that reaches the limit restarts the window. This gives the lock its
+            // full duration.
             let fills = |source: &mut Source| source.failures + 1 == limits::SOURCE_FAILURES * share;
             let renewed = self.sources.live(&source, now).is_some_and(fills);
             let open = self.sources.expiry(&source, now).filter(|_| !renewed);
@@ -289,7 +291,7 @@ impl<V: Default> ExpiringMap<V> {
         value
     }
 
-    /// Expires the entry now. [`Self::sweep`] removes it later, at the time in `order`.
+    /// Expires the entry now. [`Self::sweep`] removes it later, at the time that `order` holds for it.
     fn end(&mut self, key: &Key, now: Instant) {
         if let Some((end, value)) = self.entries.get_mut(key) {
             *end = now;

@@ -14,8 +14,8 @@ pub type HeaderText<'a> = Cow<'a, [u8]>;
 /// An address structure of ENVELOPE: a mailbox, or the start or end of a group.
 ///
 /// A mailbox always has a `host`, which is empty if the address has no domain. A group starts with an entry
-/// that has the group's name as `mailbox` and no host, and ends with an entry that has neither mailbox nor
-/// host.
+/// that has no `host` and has the group's name in `mailbox`. The group ends with an entry that has neither
+/// `mailbox` nor `host`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HeaderAddress<'a> {
     /// The display name without quoting. If there is no display name, a comment is used instead.
@@ -49,8 +49,8 @@ pub fn parse(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     read(value, true)
 }
 
-/// Parses an address list. If `joins` is set, an encoded word is treated as one word, whatever characters it
-/// contains.
+/// Parses an address list. If `joins` is set, an encoded word is treated as one word, even if it contains
+/// special characters such as `,` or `@`.
 fn read(value: &[u8], joins: bool) -> Vec<HeaderAddress<'static>> {
     let (item, list) = (Item::default(), Vec::new());
     let mut parser = Parser { rest: value, joins, item, in_group: false, unbalanced: 0, list };
@@ -72,16 +72,17 @@ pub fn parse_all_readings(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     list
 }
 
-/// After this many unbalanced quotes or brackets, further ones are treated as ordinary characters. This keeps
-/// the parsing time linear.
+/// After this many unclosed quotes or parentheses, the parser stops searching for closing ones, and treats
+/// quotes and parentheses as ordinary characters. This keeps the parsing time linear.
 pub(super) const UNBALANCED: usize = 8;
 
 #[derive(Default)]
 struct Item {
     /// Words joined by single spaces: a display name or a group's name.
     phrase: Vec<u8>,
-    /// The last words of `phrase` that are not separated from each other (see `Parser::word`), joined without
-    /// spaces. They may form an address without angle brackets.
+    /// The text that may be an address without angle brackets. It consists of the last words of `phrase`,
+    /// back to the last white space that separates words (see `Parser::word`). They are joined without
+    /// spaces.
     spec: Vec<u8>,
     /// Length of `phrase` before the words of `spec`.
     name_octets: usize,
@@ -89,7 +90,8 @@ struct Item {
     at_sign: Option<usize>,
     /// Whether white space or a comment follows the last word.
     is_word_ended: bool,
-    /// Whether the last word ends with an unquoted `.` or `@`, so that the next word continues it.
+    /// Whether the last word ends with an unquoted `.` or `@`, in which case the next word belongs to the
+    /// same address.
     continues: bool,
     comment: Option<Vec<u8>>,
     angle: Option<HeaderAddress<'static>>,
@@ -153,8 +155,8 @@ impl Parser<'_> {
     }
 
     /// Appends a word; `at_sign` is the position of its last `@`. White space separates words unless it is
-    /// next to a `.` or `@` (RFC 5322 §4.4). An address without angle brackets is therefore recognized even
-    /// after a name or another address.
+    /// next to a `.` or `@` (RFC 5322 §4.4). Each separated word starts a new `spec`, so an address without
+    /// angle brackets is recognized even after a name or another address.
     fn word(&mut self, word: &[u8], at_sign: Option<usize>, continues: bool) {
         let is_separate = self.item.is_word_ended && !continues && !self.item.spec.is_empty();
         let is_complete = self.item.angle.is_some();
@@ -255,9 +257,9 @@ impl Parser<'_> {
     }
 }
 
-/// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. Without a `>`, the
-/// text ends at a comma or semicolon. If these are missing too, it ends at the next unquoted `<` or at the
-/// end of the input.
+/// Returns the length of the text inside angle brackets. The text ends at an unquoted `>`. If the next
+/// unquoted `<` or the end of the input comes before any `>`, the text ends at the first comma or semicolon.
+/// If there is none, the text extends to that `<` or to the end of the input.
 fn angle_length(inner: &[u8], unbalanced: &mut usize) -> usize {
     let mut quoted = false;
     let mut fallback = None;
@@ -310,9 +312,9 @@ fn plain_addr_spec(mut rest: &[u8]) -> (Vec<u8>, Option<usize>) {
 /// Maximum length of an encoded word, in octets. RFC 2047 §2 permits 75; some programs write more.
 const ENCODED_WORD_OCTETS: usize = 300;
 
-/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. If the word is part
-/// of a phrase, RFC 2047 §5 forbids special characters in the word. They are accepted here because some
-/// programs write them.
+/// Returns the length of the encoded word (`=?charset?q?…?=`) at the start of `octets`. RFC 2047 §5 forbids
+/// special characters in an encoded word that is part of a phrase, such as a display name. They are accepted
+/// here because some programs write them.
 fn encoded_word(octets: &[u8]) -> Option<usize> {
     let word = octets.get(..octets.len().min(ENCODED_WORD_OCTETS))?.strip_prefix(b"=?")?;
     let charset = memchr::memchr(b'?', word)?;
@@ -337,8 +339,8 @@ fn split_at_sign(mut spec: Vec<u8>, at_sign: Option<usize>) -> (HeaderText<'stat
     }
 }
 
-/// Returns the text of the quoted string at the start of `octets`, and the rest, or `None` if it is not
-/// closed.
+/// Returns the text of the quoted string at the start of `octets`, and the octets after the string. Returns
+/// `None` if the string is not closed.
 pub(super) fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut text = Vec::new();
     let mut position = 1;
@@ -356,8 +358,8 @@ pub(super) fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Returns the text of the comment (RFC 5322 §3.2.2) at the start of `octets`, and the rest; `None` if it is
-/// not closed.
+/// Returns the text of the comment (RFC 5322 §3.2.2) at the start of `octets`, and the octets after the
+/// comment. Returns `None` if the comment is not closed.
 pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut text = Vec::new();
     let (mut depth, mut position) = (1usize, 1);
@@ -382,7 +384,8 @@ pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Returns the octet that a backslash quotes, or `None` for CR, LF and NUL, which header text cannot contain.
+/// Filters an octet that follows a backslash. Returns `None` for CR, LF and NUL, which [`HeaderText`] must
+/// not contain.
 fn kept(octet: u8) -> Option<u8> {
     (!matches!(octet, b'\r' | b'\n' | 0)).then_some(octet)
 }

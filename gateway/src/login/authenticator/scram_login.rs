@@ -39,14 +39,14 @@ impl Authenticator {
         self.shared.scram_keys(address, &app_password::as_shown(password)?, &id).await
     }
 
-    /// Checks now whether SCRAM can be offered. It is offered only if it works for all passwords, since a
-    /// client that fails with SCRAM does not try another mechanism. If the previous check found an account
-    /// without keys, `known` holds the id of that account.
+    /// Checks now whether SCRAM can be offered. SCRAM is offered only if it works for all passwords, because
+    /// a client that fails with SCRAM does not try another mechanism. If a check finds an account without
+    /// keys, it stores the account's id in `known`, and the next check looks at that account first.
     pub async fn check_scram_keys(&self, known: &mut Option<AccountId>) {
         let is_ready = match self.shared.external.is_empty() {
             true => self.shared.directory.has_all_scram_keys(known).await,
-            // SCRAM cannot work with external directories, because LDAP servers and foreign hashes need the
-            // cleartext password.
+            // SCRAM cannot work with external directories, because an LDAP bind or a comparison with another
+            // server's hash needs the cleartext password.
             false => Ok(false),
         };
         match is_ready {
@@ -76,8 +76,8 @@ impl Authenticator {
         }
     }
 
-    /// Processes a client's SCRAM message and returns the next step. An unknown account gets a salt, just as
-    /// an existing account does.
+    /// Processes a client's SCRAM message and returns the next step. A salt is returned even for an unknown
+    /// account, so that the reply does not reveal whether the account exists.
     pub(super) async fn scram(
         &self,
         request: &Request,
@@ -146,8 +146,9 @@ impl Authenticator {
         let outcome = match (&verified, &account) {
             (Some(_), _) => Verification::Right,
             (None, Some(account)) if !has_keys(account) => {
-                // The account's password was set as a hash a moment ago, and SCRAM keys cannot be derived
-                // from a hash. Stop offering SCRAM on new connections.
+                // The account has no SCRAM keys: since the last `check_scram_keys`, its password was set by
+                // supplying only a hash, from which keys cannot be derived. Stop offering SCRAM on new
+                // connections.
                 shared.offers_scram.store(false, Ordering::Relaxed);
                 Verification::Unchecked
             }
@@ -183,8 +184,8 @@ impl Shared {
         if verified.is_expired() { None } else { Some((verified, verify(&temporary.hash)?)) }
     }
 
-    /// Derives the keys of a password. Returns `None` if the directory cannot encrypt them, or if no hashing
-    /// thread is free.
+    /// Derives the SCRAM keys of a password. Returns `None` if SCRAM is switched off, if the directory cannot
+    /// encrypt the keys, or if the queue for the hashing threads is full.
     pub(super) async fn scram_keys(
         &self,
         address: &Address,

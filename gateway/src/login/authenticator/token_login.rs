@@ -48,8 +48,8 @@ impl Authenticator {
     /// Returns the provider that the token names as its issuer. If the token names no issuer, returns the
     /// provider that serves the login's domain and supports introspection.
     ///
-    /// Fails if several providers qualify. Asking all of them would let one provider misuse a token that
-    /// another provider has issued.
+    /// Fails if several providers qualify. Asking all of them would disclose the token to providers that did
+    /// not issue it and could misuse it.
     async fn provider_of(
         &self,
         login: &str,
