@@ -11,7 +11,7 @@ use crate::limits;
 /// One header field of a section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Field<'a> {
-    /// The name as written, without the colon or white space before it.
+    /// The name as written, without the colon and without any white space before the colon.
     pub name: &'a [u8],
     /// The text after the colon, still folded, without the final line ending.
     pub value: &'a [u8],
@@ -111,8 +111,8 @@ fn split(raw: &[u8], offset: usize) -> Option<Field<'_>> {
     Some(Field { name, value, raw, offset })
 }
 
-/// Unfolds a field's value (RFC 5322 §2.2.3) and trims it. Removes every CR, LF and NUL, which a quoted
-/// string cannot contain in any protocol.
+/// Unfolds a field's value (RFC 5322 §2.2.3) and trims it. Removes every CR, LF and NUL, because no protocol
+/// allows these octets in a quoted string.
 pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
     let value = value.trim_ascii();
     let unwanted = |octet: &u8| matches!(octet, b'\r' | b'\n' | 0);

@@ -1,5 +1,5 @@
-//! Rewrites messages with lines longer than RFC 5322 §2.1.1 permits, because many servers refuse such
-//! messages. It folds header lines and encodes the bodies of parts.
+//! Rewrites messages that have longer lines than RFC 5322 §2.1.1 permits, because many servers refuse such
+//! messages. Header lines are folded, and the bodies of parts are encoded.
 
 use super::part_encoding;
 use crate::limits::LINE_OCTETS;
@@ -24,13 +24,13 @@ pub fn shorten_lines(message: &[u8]) -> Vec<u8> {
     part_encoding::rewrite(message, has_long_line, |_, section, out| fold(section, out))
 }
 
-/// Appends a header section. Breaks long lines before white space (RFC 5322 §2.2.3); a line without white
-/// space stays as it is.
+/// Appends a header section to `out`. Folds long lines by inserting CRLF before white space
+/// (RFC 5322 §2.2.3). A line without white space stays as it is.
 pub(super) fn fold(section: &[u8], out: &mut Vec<u8>) {
     let is_space = |octet: &u8| matches!(octet, b' ' | b'\t');
     for mut line in section.split_inclusive(|octet| *octet == b'\n') {
         while line.trim_ascii_end().len() > LINE_OCTETS {
-            // No line may consist of white space only.
+            // Do not fold within the leading white space, because no line may consist of white space only.
             let text = line.iter().position(|octet| !is_space(octet)).unwrap_or(line.len());
             let Some(space) = line[..=LINE_OCTETS].iter().rposition(is_space).filter(|at| *at > text) else {
                 break;

@@ -6,8 +6,8 @@ use sterna_storage::types::Address;
 use super::address::{self, HeaderAddress};
 use super::{header, seven_bit};
 
-/// Fields that another list may have added. A message may have each of them only once (RFC 2369 §3), so this
-/// list replaces them by its own.
+/// Fields that another list may have added. A message may have each of them only once (RFC 2369 §3), so the
+/// list that distributes the message replaces them with its own fields.
 const LIST_FIELDS: [&str; 9] = [
     "List-Id",
     "List-Post",
@@ -64,8 +64,8 @@ impl MailingList<'_> {
 
     /// Returns the message without the fields of other lists. If `is_author` is set, the list's address
     /// replaces the author in From. The original author then moves to X-Original-From, and also to Reply-To
-    /// if Reply-To is missing. Returns `None` if the message can stay unchanged, which keeps its
-    /// signatures valid.
+    /// if Reply-To is missing. Returns `None` if no change is needed. The message's signatures then stay
+    /// valid.
     pub fn adapted(&self, message: &[u8], is_author: bool) -> Option<Vec<u8>> {
         let section = &message[..header::length(message)];
         let is_foreign = |field: &header::Field<'_>| LIST_FIELDS.iter().any(|name| field.is(name));
@@ -108,7 +108,7 @@ impl MailingList<'_> {
     }
 }
 
-/// Returns the fields by which a member leaves a list with one click (RFC 8058 §3.1).
+/// Returns the header fields that let a member unsubscribe with one click (RFC 8058 §3.1).
 pub fn one_click_fields(link: &str) -> String {
     format!("List-Unsubscribe: <{link}>\r\nList-Unsubscribe-Post: List-Unsubscribe=One-Click\r\n")
 }

@@ -1,8 +1,8 @@
 //! Parses values with parameters: Content-Type and Content-Disposition (RFC 2045 §5.1, RFC 2183, RFC 2231).
 //!
 //! Continuations (`name*0`, `name*1*`) are joined. Extended values (`charset'language'percent-encoded`) are
-//! left encoded and keep the `*` in their name, since mail clients decode them. Only `boundary` and
-//! `charset`, which the server itself needs, are decoded.
+//! left encoded, because mail clients decode them. The names of such parameters keep their final `*`. Only
+//! `boundary` and `charset` are decoded, because the server itself needs them.
 
 use std::borrow::Cow;
 
@@ -86,7 +86,8 @@ enum ParameterValue<'a> {
     Quoted(Vec<u8>),
 }
 
-/// Reads a value up to the next semicolon; ignores text after a quoted string.
+/// Reads a value up to the next semicolon. If the value is a quoted string, ignores any text between the
+/// closing quote and the semicolon.
 fn read_value<'v>(octets: &'v [u8], unbalanced: &mut usize) -> (ParameterValue<'v>, &'v [u8]) {
     let octets = skip_cfws(octets, unbalanced);
     if octets.first() == Some(&b'"')
@@ -116,7 +117,7 @@ fn name<'v>(octets: &'v [u8], unbalanced: &mut usize) -> (HeaderText<'v>, &'v [u
     (super::header::unfold(&octets[..end]), &octets[end..])
 }
 
-/// Skips white space and comments; counts comments that are not closed.
+/// Skips white space and comments. Stops at a comment that is not closed, and counts it in `unbalanced`.
 fn skip_cfws<'v>(mut octets: &'v [u8], unbalanced: &mut usize) -> &'v [u8] {
     loop {
         octets = octets.trim_ascii_start();
@@ -161,7 +162,8 @@ fn join_continuations<'a>(parameters: Vec<Parameter<'a>>) -> Vec<Parameter<'a>> 
     result
 }
 
-/// Joins the segments of `base` in order of their numbers, up to the first gap.
+/// Joins the segments of the parameter named `base` in the order of their numbers, up to the first missing
+/// number.
 fn join_segments(base: &[u8], parameters: &[Parameter<'_>]) -> Option<Parameter<'static>> {
     let mut segments: Vec<(usize, bool, &[u8])> = parameters
         .iter()

@@ -1,5 +1,6 @@
-//! Parses a message into a [`Structure`], in one pass without recursion. Never fails: broken MIME becomes
-//! something simpler (RFC 7103 §8). Every range is within the message, and children are within their parent.
+//! Parses a message into a [`Structure`], in one pass without recursion. Never fails: malformed MIME is
+//! parsed into a simpler structure, as listed below (RFC 7103 §8). Every octet range is within the message,
+//! and the range of a child part is within the range of its parent.
 //!
 //! - A delimiter of an outer multipart ends inner parts that have no closing delimiter.
 //! - A multipart without a usable boundary or without any delimiter becomes `text/plain`.
@@ -75,8 +76,8 @@ struct Parser<'a> {
     parts: Vec<Part<'a>>,
     open: Vec<OpenPart<'a>>,
     delimiters: memmem::Finder<'static>,
-    /// The position up to which line ends have been counted, and the number of line ends. Counting only moves
-    /// forward from this position.
+    /// The position up to which line ends have been counted, and the number of line ends before it. The
+    /// position never moves backwards.
     counted: (usize, u64),
 }
 
@@ -148,9 +149,10 @@ impl<'a> Parser<'a> {
         self.delimiters.find_iter(rest).find_map(|found| self.delimiter_at(position + found + 1))
     }
 
-    /// Returns the delimiter in the line that begins at `start`. Text after the boundary is permitted
-    /// (RFC 2046 §5.1.1), so the line may match the boundaries of several nested multiparts. The innermost
-    /// exact match is preferred. If no match is exact, the longest boundary is used.
+    /// Returns the delimiter in the line that begins at `start`. A boundary only has to match the start of
+    /// the line's text (RFC 2046 §5.1.1), so the boundaries of several nested multiparts may match. The
+    /// innermost boundary that matches the whole text is preferred. If there is none, the longest matching
+    /// boundary is used.
     fn delimiter_at(&self, start: usize) -> Option<Delimiter> {
         let rest = self.message[start..].strip_prefix(b"--")?;
         let end = memchr::memchr(b'\n', rest).map_or(rest.len(), |end| end + 1);

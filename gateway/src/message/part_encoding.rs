@@ -17,8 +17,9 @@ struct EncodedBody {
     encoding: &'static str,
 }
 
-/// Encodes the bodies for which `must_encode` returns true, and appends each header section with
-/// `write_section`. The decoded content of every part stays the same.
+/// Returns a copy of the message in which a part's body is encoded if `must_encode` returns true for it.
+/// Calls `write_section` to append each header section to the copy. The decoded content of every part stays
+/// the same.
 ///
 /// Parts of `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1).
 /// Bodies with an unknown encoding are not changed either.
@@ -65,8 +66,8 @@ fn as_usize(range: &Range<u64>) -> Range<usize> {
 
 /// Encodes the body of a part. Returns `None` if it must stay as it is.
 fn encode_body(part: &Part<'_>, body: &[u8], must_encode: impl Fn(&[u8]) -> bool) -> Option<EncodedBody> {
-    // Parts that contain other parts must not be encoded. Neither must `message/*` parts without children,
-    // such as `message/partial` (RFC 2046 §5.2).
+    // Parts that contain other parts must not be encoded. The same applies to `message/*` parts without
+    // children, such as `message/partial` (RFC 2046 §5.2).
     let is_leaf =
         matches!(part.kind, Kind::Text | Kind::Leaf) && !part.media_type.eq_ignore_ascii_case(b"message");
     if !is_leaf || !must_encode(body) {
@@ -148,8 +149,8 @@ fn quoted_printable(content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Returns the header section with its Content-Transfer-Encoding replaced by `encoding`. The header of a
-/// message also gets MIME-Version if it has none.
+/// Returns the header section with its Content-Transfer-Encoding replaced by `encoding`. If the section is
+/// the header of a message (`is_message`), also adds MIME-Version if it is missing.
 fn with_encoding(section: &[u8], encoding: &str, is_message: bool) -> Vec<u8> {
     let mut out = format!("Content-Transfer-Encoding: {encoding}\r\n").into_bytes();
     if is_message && !header::fields(section).any(|field| field.is("MIME-Version")) {

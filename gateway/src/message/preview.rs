@@ -15,7 +15,7 @@ pub(super) fn from_message(structure: &Structure<'_>, message: &[u8]) -> String 
     let is_shown = |part: &&Part<'_>| part.kind == Kind::Text && !part.is_attachment();
     let is_html = |part: &&Part<'_>| part.is_type("text", "html");
     let is_plain = |part: &&Part<'_>| part.is_type("text", "plain");
-    // Blank parts are rare, so trying a few suffices.
+    // Blank parts are rare, so only the first few parts of each type are tried.
     let plain = structure.parts().iter().filter(is_shown).filter(is_plain).take(3);
     let html = structure.parts().iter().filter(is_shown).filter(is_html).take(2);
     plain
@@ -59,7 +59,7 @@ fn decoded<'m>(part: &Part<'_>, message: &'m [u8], limit: usize) -> Cow<'m, str>
     if octets.len() == body.len() {
         return decoded;
     }
-    // The limit may have cut the last character, which then decodes to U+FFFD.
+    // The limit may have cut through the last character, which then decodes to U+FFFD. Remove that character.
     match decoded {
         Cow::Borrowed(text) => text.trim_end_matches('\u{fffd}').into(),
         Cow::Owned(mut text) => {
@@ -111,7 +111,7 @@ impl Words {
     }
 }
 
-/// HTML elements with content that is not displayed.
+/// HTML elements that contain no displayed text.
 const HIDDEN: [&str; 5] = ["head", "style", "script", "template", "title"];
 
 fn html_words(html: &str) -> Words {

@@ -45,8 +45,8 @@ fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
 }
 
 /// Returns the identifiers of the messages that this message replies to, oldest first, separated by spaces.
-/// They come from References, or else from the first identifier in In-Reply-To. If the list is too long, the
-/// first identifier and the end of the list are kept.
+/// They come from References, or else from the first identifier in In-Reply-To. If the list is too long,
+/// identifiers are dropped starting with the second, so that the first and the latest ones remain.
 pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
     let mut ids: Vec<String> = header::fields(section)
         .find(|field| field.is("References"))
@@ -63,8 +63,8 @@ pub fn from_header(section: &[u8], envelope: &ImapEnvelope<'_>) -> String {
 }
 
 /// A field of the stored summary. It contains the message's preview, a NUL, and the message's references.
-/// Older releases without support for PREVIEW never use this field, so the references in it do not affect
-/// them.
+/// Older releases without support for PREVIEW never use this field, so adding the references to it cannot
+/// affect those releases.
 pub(super) struct PreviewField<'a> {
     pub(super) preview: Cow<'a, str>,
     /// The references; `None` if an older release stored the summary.

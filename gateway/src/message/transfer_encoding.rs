@@ -38,7 +38,7 @@ impl Decoder {
 
     /// Like [`Self::new`], but for FETCH BINARY: the decoder also makes every line of a text part end in
     /// CRLF, whichever line endings the encoder used (RFC 9051 §7.5.2). Line endings are not changed in
-    /// charsets where an LF octet may be part of a character.
+    /// charsets such as UTF-16, where the octet 0x0A may be part of a character other than LF.
     pub fn for_part(part: &Part<'_>) -> Option<Self> {
         let has_lines = part.kind == Kind::Text && !is_wide(part.parameter("charset").unwrap_or_default());
         let line_ends = has_lines.then(CrlfRepair::default);
@@ -140,8 +140,8 @@ fn flush_base64(bits: &mut u32, digits: &mut u8, out: &mut Vec<u8>) {
     (*bits, *digits) = (0, 0);
 }
 
-/// Maximum number of white space octets that the decoder holds back. White space is held back until the
-/// decoder knows whether it is at the end of a line.
+/// Maximum number of white space octets that the decoder holds back. The decoder holds back white space until
+/// it knows whether the line ends after that white space.
 const HELD_OCTETS: usize = 1000;
 
 #[derive(Debug, Clone, Default)]
@@ -159,8 +159,8 @@ enum Escape {
     Equals,
     /// After `=` and one hexadecimal digit.
     Digit(u8),
-    /// After `=` and white space or CR. These octets are held back, because they are a soft line break if LF
-    /// follows.
+    /// After `=` and white space or CR. These octets are held back, because they turn out to be a soft line
+    /// break if LF follows.
     Soft,
 }
 

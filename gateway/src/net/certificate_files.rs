@@ -21,9 +21,10 @@ impl WatchedPair {
         Self { files, seen: None, current: None }
     }
 
-    /// Loads the files. Returns `None` if they are unchanged since the last call. Compares their content and
-    /// not their metadata, because Kubernetes updates files by replacing the folder that a symbolic link
-    /// points to. If the files are not valid, the current certificate stays in use.
+    /// Loads the files. Returns `None` if they are unchanged since the last call. Changes are detected by
+    /// content. File metadata is not reliable for this, because Kubernetes updates files by replacing the
+    /// folder that a symbolic link points to. If the files are not valid, the current certificate stays in
+    /// use.
     pub(super) fn refresh(&mut self, provider: &CryptoProvider) -> Option<Result<(), TlsError>> {
         let contents = self.files.read();
         let found = match &contents {

@@ -84,7 +84,8 @@ impl Connection {
         self.permit.as_ref().map(ConnectionPermit::eviction)
     }
 
-    /// Sets whether the connection is in use. Only idle connections are evicted.
+    /// Sets whether the connection is in use, which protects it from eviction. Only idle connections are
+    /// evicted.
     pub fn set_protected(&self, is_protected: bool) {
         self.eviction().into_iter().for_each(|eviction| eviction.set_protected(is_protected));
     }
@@ -96,7 +97,8 @@ impl Connection {
         self.permit.as_ref().is_none_or(|permit| permit.count_for_account(account))
     }
 
-    /// Counts the connection towards the limit of its source again, once the client is no longer logged in.
+    /// Counts the connection towards the limit of its source again. Call this when the client is no longer
+    /// logged in.
     pub fn count_for_source(&self) {
         self.permit.iter().for_each(ConnectionPermit::count_for_source);
     }
@@ -107,8 +109,8 @@ impl Connection {
     }
 
     /// Waits for data and appends it to `input`. Returns the number of octets; 0 at the end of the stream.
-    /// While waiting, no read buffer is allocated, and the memory of an empty `input` is released. Cancel
-    /// safe. Fails with `ConnectionAborted` if the connection is evicted.
+    /// While this method waits, it holds no read buffer, and it frees the memory of `input` if that is empty.
+    /// The method is cancel safe. Fails with `ConnectionAborted` if the connection is evicted.
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         let Self { stream, deflate, permit, .. } = self;
         let reading = async {
@@ -127,8 +129,8 @@ impl Connection {
             biased;
             octets = reading => octets?,
             () = evicted => {
-                // Best effort, since the client may not be reading. The future is boxed, so that waiting
-                // connections use little memory.
+                // Errors are ignored, because the client may not be reading. The write future is boxed so
+                // that it does not enlarge the future of `read`, which every idle connection holds.
                 let _ = Box::pin(self.write(self.busy_reply, CLOSE_TIMEOUT)).await;
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
@@ -236,7 +238,8 @@ impl Stream {
     }
 
     /// Returns the value of the channel binding `tls-exporter` (RFC 9266 §2). Returns `None` for TLS versions
-    /// older than 1.3, where the binding needs an extension that not all clients support.
+    /// older than 1.3. In those versions the binding needs the extended master secret extension, which not
+    /// all clients support.
     pub fn tls_exporter(&self) -> Option<[u8; 32]> {
         let Inner::Tls(stream) = &self.0 else { return None };
         let (_, session) = stream.get_ref();

@@ -1,9 +1,9 @@
-//! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network.
-//! Providers assign networks of different sizes to a customer, so there are separate limits for each /64, /56
-//! and /48.
+//! Limits on open connections, in total and per source. A source is an IPv4 address or an IPv6 network. The
+//! size of a customer's IPv6 network differs between ISPs, so there are separate limits for each /64, /56 and
+//! /48.
 //!
 //! After a login, a connection counts towards the limit of its account instead of the limit of its source, so
-//! that everyone in an office can share one address.
+//! that all users in an office can connect from one IP address.
 //!
 //! When the total limit is reached, a new connection evicts an idle one from the busiest network, which is
 //! the network with the most connections. Therefore one client cannot lock others out of the port.
@@ -52,9 +52,9 @@ struct Held {
     /// Idle connections of the busiest networks, as found by the last search through all connections. The
     /// last element is evicted next.
     evictable: Vec<u64>,
-    /// Limits how often all connections are searched. If `evictable` has no connection that a new client may
-    /// evict, the client is refused and this number is decremented. If the number is already 0, a new search
-    /// runs instead.
+    /// Number of clients that may still be refused before all connections are searched again. It matters when
+    /// `evictable` has no connection that a new client may evict. If the number is above 0, the client is
+    /// refused and the number is decremented. If it is 0, a new search refills `evictable`.
     uses: usize,
 }
 
@@ -137,7 +137,7 @@ impl Held {
         evicted
     }
 
-    /// Returns whether the next evictable connection's network is busier than the network of `peer`.
+    /// Returns whether the next connection in `evictable` comes from a busier network than `peer` does.
     fn has_evictable(&mut self, peer: IpAddr) -> bool {
         while let Some(number) = self.evictable.last() {
             match self.connections.get(number).filter(|one| !one.eviction.is_protected()) {
@@ -151,7 +151,7 @@ impl Held {
     }
 
     /// Refills `evictable` by searching all connections. The more connections are open, the more candidates
-    /// the search keeps, so that its average cost per client stays constant.
+    /// the search keeps, so that the average cost of searching per new client stays constant.
     fn find_evictable(&mut self) {
         let idle = self.connections.iter().filter(|(_, one)| !one.eviction.is_protected());
         let mut idle: Vec<_> =
@@ -203,8 +203,8 @@ impl ConnectionLimits {
         })
     }
 
-    /// Returns new limits with the same values, but without a per-source limit for these networks. Many
-    /// clients in these networks share an address.
+    /// Returns new limits with the same values, but without a per-source limit for `networks`. This is meant
+    /// for networks in which many clients share an address.
     pub fn with_shared_sources(&self, networks: Arc<[Network]>) -> Self {
         Self::from_inner(Inner { shared_sources: networks, ..self.inner.without_connections() })
     }
@@ -284,8 +284,9 @@ impl ConnectionPermit {
     /// Counts the connection towards the limit of its account instead of the limit of its source.
     ///
     /// If the account already has [`ACCOUNT_CONNECTIONS`] connections, this connection keeps counting towards
-    /// its source. Part of each source's limit is reserved for other accounts. Returns false if the
-    /// connection would use that reserve; the login must then be refused.
+    /// its source. However, such an account may not use up the source's limit: part of it is reserved for
+    /// other accounts. Returns false if the connection would use that reserve; the login must then be
+    /// refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
         let inner = &*self.permits.inner;
         let mut held = inner.held.lock();

@@ -1,6 +1,6 @@
-//! Folds text into the form in which it is compared: characters are composed and in lower case, each run of
-//! white space becomes one space, and zero-width characters are removed. The result does not depend on how
-//! the text is divided into pieces.
+//! Folds text into the form in which it is compared: characters are converted to lower case and composed
+//! (NFC), each run of white space becomes one space, and zero-width characters are removed. The result does
+//! not depend on how the text is divided into pieces.
 
 use icu_normalizer::ComposingNormalizerBorrowed;
 
@@ -114,8 +114,9 @@ impl Folding {
 }
 
 /// Returns whether the character is known to start a new combining sequence, which means that it never
-/// combines with the preceding character. The list need not be complete. Pending text is flushed at the
-/// listed characters, so it is enough that every ordinary text contains a few of them.
+/// combines with the preceding character. The ranges below need not cover all such characters. They only mark
+/// the places where pending text can be flushed, so it is enough that every ordinary text contains a few
+/// characters from these ranges.
 fn starts_combination(character: char) -> bool {
     character.is_ascii()
         || matches!(character,

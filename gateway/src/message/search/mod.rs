@@ -27,8 +27,8 @@ pub use part_text::{PartText, Region, RegionKind, regions};
 pub use text_needle::{TextMatch, TextNeedle};
 
 /// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
-/// Index data of other versions is then rebuilt. Until it is rebuilt, searches ignore it unless its version
-/// is in [`SEARCHED_TEXT_VERSIONS`].
+/// Index data of other versions is then rebuilt. In the meantime, searches use the old index data only if its
+/// version is in [`SEARCHED_TEXT_VERSIONS`].
 pub const TEXT_VERSION: u8 = 2;
 /// Text versions that are still searched while the index is rebuilt. Version 1 differs only in that it lacks
 /// the text of documents.
