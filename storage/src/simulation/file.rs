@@ -1,8 +1,8 @@
 //! Simulated file that tracks what is durable. A power loss keeps a random part of the unsynced data. The
 //! simulated disks of tests consist of such files.
 //!
-//! - Each page (or, for torn pages, each sector) keeps the content that it had at a random moment since the
-//!   last sync, independently of the others.
+//! - Each page keeps the content that it had at a random moment since the last sync. The moment is chosen
+//!   separately for each page, or for each sector if the power loss simulates torn pages.
 //! - A random prefix of the changes to the file's length survives, as with a journaling file system; data
 //!   beyond the resulting end is lost.
 //! - Data of a failed sync stays readable, but a power loss drops it, and no later sync writes it.
@@ -22,8 +22,8 @@ const PAGE_OCTETS: usize = 4096;
 pub struct SimulatedFile {
     /// Content that readers see.
     now: Vec<u8>,
-    /// Content on disk after a failed sync. If `None`, the content on disk is `now` without the changes in
-    /// `unsynced`.
+    /// Content on disk. It is set only after a failed sync. If `None`, the content on disk is `now` without
+    /// the changes in `unsynced`.
     durable: Option<Vec<u8>>,
     /// Changes since the last sync, oldest first, each with the content that it replaced.
     unsynced: Vec<(Change, Before)>,
@@ -40,7 +40,7 @@ struct Before {
 /// Parameters of one power loss.
 #[derive(Debug, Clone, Copy)]
 pub struct PowerLoss {
-    /// Octets that are kept or lost together.
+    /// Size in octets of the unit that is kept or lost as a whole: a page or a sector.
     unit: usize,
     /// Probability that unsynced data is kept.
     kept: f64,
@@ -138,7 +138,7 @@ impl SimulatedFile {
         self.unsynced.clear();
     }
 
-    /// Returns the durable content, and resets `durable`.
+    /// Returns the content on disk, and sets the field `durable` to `None`.
     fn take_durable(&mut self) -> Vec<u8> {
         self.durable.take().unwrap_or_else(|| {
             let mut octets = self.now.clone();
@@ -154,8 +154,8 @@ impl SimulatedFile {
     pub fn lose_power(&mut self, loss: &PowerLoss, random: &mut StdRng) {
         let mut durable = self.take_durable();
         let changes = std::mem::take(&mut self.unsynced);
-        // Only the first `until` changes affect the file's length. A write among them extends the file if it
-        // ends beyond the length that results from the earlier changes.
+        // Only the first `until` changes affect the file's length. Each of them is applied to the length in
+        // turn, so a write extends the file if it ends beyond the length reached so far.
         let until = random.random_range(0..=changes.len());
         let mut moments = BTreeMap::new();
         for (at, (change, _)) in changes.iter().enumerate() {

@@ -22,7 +22,8 @@ use crate::limits::{
 use crate::raft::Group;
 use crate::{Error, Result};
 
-/// Placeholder hash in the record of an unfinished copy. A later run deletes or repeats the copy.
+/// Placeholder hash in the record of an unfinished copy. If copying is interrupted, a later run deletes the
+/// partial copy or copies the object again.
 const BEGUN: [u8; 32] = [0; 32];
 
 /// What a standby copies, and where to.
@@ -59,8 +60,9 @@ pub struct BodyCopy {
 /// How complete the copy is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodyCopyStatus {
-    /// Time since the copy was last complete. It is complete when it has every object that the local replica
-    /// of the metadata refers to. `None` until this process has finished its first full comparison.
+    /// Time since the copy was last complete. The copy is complete when the standby's bucket has every object
+    /// that the local replica of the metadata refers to. The value is `None` until this process has finished
+    /// its first full comparison.
     pub age: Option<Duration>,
     /// Objects that are not copied yet. During a comparison the number may be too low.
     pub waiting_objects: u64,
@@ -105,8 +107,8 @@ impl BodyCopy {
         }
     }
 
-    /// Copies and deletes objects, forever. Copying needs only the primary region's bucket. Deletions also
-    /// need the primary region's metadata, and wait until it is available.
+    /// Copies and deletes objects, forever. From the primary region, copying needs only the bucket. Deletions
+    /// need that region's metadata, so they wait until the metadata is available.
     pub async fn run(&self) {
         while let Err(error) = self.prepare().await {
             self.note_problem(&error);
@@ -126,9 +128,9 @@ impl BodyCopy {
         self.copier.abort_uploads().await
     }
 
-    /// Regularly announces this standby to the primary region. When that region then packs bodies into a
-    /// segment, it keeps them in the metadata until the standby has copied the segment. Announcements
-    /// continue after a failed copy, because the next copy may succeed.
+    /// Regularly announces this standby to the primary region. After an announcement, if the primary region
+    /// packs bodies into a segment, it also keeps those bodies in the metadata until the standby has copied
+    /// the segment. Announcements continue after a failed copy, because the next copy may succeed.
     async fn announce(&self) {
         loop {
             let pause = match announce_standby(&self.metadata, self.node()).await {
@@ -283,8 +285,8 @@ impl BodyCopy {
     }
 
     /// Deletes the copy of an object that the metadata no longer refers to. The local replica alone cannot
-    /// decide this, because after a restart its state may be older than the object. So if the replica does
-    /// not refer to an object, the primary region's metadata is checked too.
+    /// decide this, because after a restart the replica may not yet have applied the commit that added the
+    /// object. So if the replica does not refer to an object, the primary region's metadata is checked too.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
         let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         if !is_recorded

@@ -1,5 +1,5 @@
-//! The stores of a former primary region that kept accepting mail on its own after another region had taken
-//! over.
+//! The stores of a former primary region. Such a region may have kept accepting mail on its own after another
+//! region had taken over.
 
 use bytes::Bytes;
 
@@ -20,16 +20,16 @@ pub struct FormerPrimary {
     pub(super) mail: MailStore,
     pub(super) bodies: BodyStore,
     pub(super) database: Database,
-    /// Number of the data loss that this installation recorded when it took over from the former primary
-    /// region.
+    /// Sequence number of the data loss that this installation recorded when it took over from the former
+    /// primary region.
     pub(super) loss: u64,
 }
 
 impl FormerPrimary {
-    /// Opens the databases of the stopped node, and the bucket of its region. `now` is the mail store of this
-    /// installation. Fails with `Invalid` if this installation has recorded no data loss since the node was
-    /// in the cluster. Also `Invalid` if the recovery from that loss ran on a software release that did not
-    /// record each mailbox's UIDNEXT.
+    /// Opens the databases of a stopped node of the former primary region, and that region's bucket. `now` is
+    /// the mail store of this installation. Fails with `Invalid` if this installation has recorded no data
+    /// loss after that node was last in the cluster. Also fails with `Invalid` if the recovery from that loss
+    /// ran on a software release that did not record each mailbox's UIDNEXT.
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,
@@ -55,7 +55,8 @@ impl FormerPrimary {
         queue::read_entries(&mut self.database.begin(), after, limit).await
     }
 
-    /// Reads a queued message, without the envelope's added header.
+    /// Reads a queued message. The result does not include the added header fields that are stored in its
+    /// envelope.
     pub async fn queued_message(&self, entry: &Entry) -> Result<Bytes> {
         let reader = self.bodies.open_body(entry.body).await?;
         reader.read_all(0..reader.len()).await

@@ -1,6 +1,6 @@
-//! Merges an account's mail from a former primary region into this installation. Mail that the region
-//! accepted after the regions were separated is added as new messages. The merge can be repeated, because the
-//! transaction that adds a message also records its id.
+//! Merges an account's mail from a former primary region into this installation. Mail that the former primary
+//! region accepted after the two regions were separated is added as new messages. Repeating the merge creates
+//! no duplicates, because the transaction that adds a message also records the message's import id.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,7 @@ pub struct AccountMerge<'a> {
     pub bodies: &'a BodyStore,
     /// Whether to only count the messages, without merging them.
     pub is_dry_run: bool,
-    /// Receives the number of messages that were compared.
+    /// Called after each batch with the number of messages that were compared in that batch.
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
@@ -43,7 +43,8 @@ pub struct MergedMailbox {
     /// Messages that were merged, or that would be merged if this were not a dry run.
     pub new: u64,
     /// Messages that this installation already has, or once had. There are three cases: the message was
-    /// merged before; the former primary region only moved or copied it; or it arrived here too.
+    /// merged before; the former primary region merely moved or copied an existing message; or the message
+    /// was delivered to this installation too.
     pub known: u64,
     /// Messages that cannot be read, or were refused.
     pub failed: u64,
@@ -155,8 +156,8 @@ impl AccountMerge<'_> {
         if has_body(&mut self.database.begin(), record.body).await? {
             return Ok(true);
         }
-        // This installation may have deleted the body since, so also check the body's references in the
-        // former primary region.
+        // This installation may have deleted the body after the separation. So also check whether, in the
+        // former primary region, a message from before the separation refers to the body.
         let mut tx = self.former.database.begin();
         for owner in owners_of(&mut tx, record.body, Some(MERGED_BODY_OWNERS)).await? {
             if let Owner::Message { mailbox, uid } | Owner::Expunged { mailbox, uid } = owner
@@ -169,8 +170,8 @@ impl AccountMerge<'_> {
     }
 
     /// Returns whether the same message has arrived here too. That happens if a backup region handed the
-    /// message to the former primary region, never received the confirmation, and then sent the message to
-    /// this installation. Removes the matching message from `arrivals`.
+    /// message to the former primary region but received no acknowledgement. The backup region then sends the
+    /// message again, to this installation. Removes the matching message from `arrivals`.
     async fn take_arrival(
         &self,
         record: &MessageMetadata,

@@ -1,11 +1,11 @@
 //! A standby keeps a copy of all message bodies in a bucket or folder in its own region. With this copy, the
 //! standby can take over without the primary region's bucket (`docs/decisions/0021`).
 //!
-//! Reading order: `copy_queue` (objects to copy, from the node's replica of the metadata), `body_copy`
-//! (copies and deletes them), `missing` (messages that would lack their bodies if the standby were promoted
-//! now), `rehearsal` (dry run of a promotion), `takeover` (makes the copy the body store). After a promotion:
-//! `former` (the stores of the former primary region), `merge` (adds the mail that only that region has
-//! accepted).
+//! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
+//! `body_copy` (copies objects and deletes copies), `missing` (messages that would lack their bodies if the
+//! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
+//! the standby's copy). After a promotion: `former` (the stores of the former primary region), `merge` (adds
+//! the mail that only that region has accepted).
 
 mod body_copy;
 mod copy_queue;

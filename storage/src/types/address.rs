@@ -1,4 +1,4 @@
-//! Domain names and mail addresses in the form that the directory compares.
+//! Domain names and mail addresses in the form in which the account directory compares them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -81,8 +81,8 @@ impl fmt::Debug for DomainName {
 
 /// An address `local-part@domain`: the local part unquoted and as written, the domain normalized.
 ///
-/// Two addresses are equal if their texts are equal. The directory compares [`Address::lookup_key`] instead,
-/// which ignores the case of the local part, as all common mail systems do.
+/// Two addresses are equal if their texts are equal. Lookups in the directory do not use this equality. They
+/// use [`Address::lookup_key`], which ignores the case of the local part, as all common mail systems do.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Address {
@@ -122,7 +122,7 @@ impl Address {
 impl FromStr for Address {
     type Err = AddressError;
 
-    /// Parses the unquoted form. The codec of SMTP handles quoted local parts.
+    /// Parses the unquoted form. The SMTP codec handles quoted local parts.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (local, domain) = text.rsplit_once('@').ok_or(AddressError::NoDomain)?;
         Self::new(local, domain.parse()?)

@@ -50,8 +50,8 @@ impl Config {
 pub struct SegmentInfo {
     /// Index of the first entry, which is also the file's name.
     pub first_index: u64,
-    /// Octets in use. After a restart, this is the whole file's length if the file is kept only for separated
-    /// values.
+    /// Octets in use. For a file that is kept only for separated values, this is the whole length of the file
+    /// after a restart.
     pub octets: u64,
     /// Whether the file is kept only for separated values.
     pub is_value_only: bool,
@@ -95,9 +95,9 @@ impl Log {
     /// Appends entries after the last one. Once they are durable, the writer thread calls `done` with the
     /// position of each payload. `done` must not block. Results arrive in the order of the appends.
     ///
-    /// Returns `Overloaded` if the queue is full. If the write fails, `done` gets `Unavailable` or
-    /// `DiskFull`. If the entries do not follow the last entry, as happens when an earlier append has failed,
-    /// `done` gets `Unavailable`. After any of these errors the log is unchanged.
+    /// The call itself fails with `Overloaded` if the queue is full. If the write fails, `done` gets
+    /// `Unavailable` or `DiskFull`. If the entries do not follow the last entry, as happens when an earlier
+    /// append has failed, `done` gets `Unavailable`. After any of these errors the log is unchanged.
     pub fn append(
         &self,
         entries: Vec<Entry>,
@@ -149,8 +149,8 @@ impl Log {
             // Appends wait for this lock, so release it before reading from the disk.
             let record = self.segments.read().locate(index)?;
             let entry = match record.read() {
-                // A truncation and new entries may have replaced the record meanwhile, so retry under the
-                // lock, which blocks appends.
+                // The log may have been truncated meanwhile, and new entries may have overwritten the record.
+                // So retry while holding the lock, which blocks appends.
                 Err(Error::Corrupt(_)) => {
                     let segments = self.segments.read();
                     segments.locate(index)?.read()?
@@ -169,7 +169,8 @@ impl Log {
         Ok(Position { segment: record.segment, offset: record.begin + HEADER_OCTETS as u64 })
     }
 
-    /// Reads `length` octets at a position inside a payload. The caller verifies them.
+    /// Reads `length` octets at a position inside a payload. No checksum is verified here, so the caller must
+    /// verify the octets.
     pub fn read_at(&self, position: Position, length: usize) -> Result<Bytes> {
         let file = {
             let segments = self.segments.read();
@@ -196,8 +197,9 @@ impl Log {
     }
 
     /// Purges entries up to `index`, in whole files. A purged file is deleted if its first index is in
-    /// `removable`. The other purged files are kept for their separated values until a later call.
-    /// `removable` must not contain a file that was still being appended to when the caller examined the log.
+    /// `removable`. The other purged files are kept for their separated values until a later call. The caller
+    /// examines the log beforehand to determine `removable`, and must leave out any file that was still being
+    /// appended to at that time.
     pub fn purge(&self, index: u64, removable: &BTreeSet<u64>) -> Result<()> {
         let removed = {
             let mut segments = self.segments.write();

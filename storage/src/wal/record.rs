@@ -13,15 +13,16 @@
 //! damage to synced data. It distinguishes the two cases as follows:
 //!
 //! - If `synced` in any later record is greater than the offset of the damaged record, the damaged record had
-//!   been synced. Octets in a payload may look like a record, so a later record counts only if its index is
-//!   possible at that position.
-//! - If no later record exists, recovery examines the record's sectors. A torn write leaves out whole
-//!   sectors, which then contain zeros. So the record is a torn tail if one of its sectors contains only
-//!   zeros; otherwise it is damaged. The header has its own checksum, so recovery can trust the length of
-//!   a record even if its payload is damaged.
+//!   been synced. Octets in a payload may look like a record, so recovery also checks the index of a later
+//!   record. Unless that record is a sync marker, its index must be at least that of the first missing entry,
+//!   and all entries in between must fit into the space between the two records.
+//! - If no later record exists, recovery examines the sectors of the damaged record. A torn write leaves
+//!   whole sectors unwritten, and those still contain zeros. So the record is a torn tail if one of its
+//!   sectors contains only zeros; otherwise it is damaged. The header has its own checksum, so recovery can
+//!   trust the length of a record even if its payload is damaged.
 //! - One case is not detected. If damage fills a whole sector of the last record with zeros, recovery
-//!   mistakes it for a torn tail. This risk ends once a later record is on disk, or once the idle writer has
-//!   written a sync marker.
+//!   mistakes that record for a torn tail. This risk ends once a later record is on disk, or once the idle
+//!   writer has written a sync marker.
 
 use std::ops::Range;
 

@@ -42,7 +42,8 @@ pub(super) struct ActiveSegment {
     pub(super) end: u64,
     pub(super) synced: u64,
     pub(super) allocated: u64,
-    /// Whether the last sync still has to be recorded in the file, by a later record or by a sync marker.
+    /// Whether the file has no record yet that states the latest synced length. A later entry or a sync
+    /// marker will state it.
     pub(super) needs_sync_marker: bool,
 }
 
@@ -116,8 +117,8 @@ impl Writer {
         !self.has_failed && self.current.as_ref().is_some_and(|current| current.needs_sync_marker)
     }
 
-    /// Writes a sync marker after the last entry, so that later damage to that entry is not taken for a torn
-    /// tail. The marker itself is not synced.
+    /// Writes a sync marker after the last entry, so that recovery does not mistake later damage to that
+    /// entry for a torn tail. The marker itself is not synced.
     fn write_sync_marker(&mut self) {
         let Some(current) = self.current.as_mut().filter(|current| current.needs_sync_marker) else { return };
         current.needs_sync_marker = false;
@@ -171,7 +172,8 @@ impl Writer {
         Ok(offsets.iter().map(|offset| Position { segment, offset: offset + HEADER_OCTETS as u64 }).collect())
     }
 
-    /// Erases a failed write, so that its parts are never taken for an entry or for a damaged entry.
+    /// Overwrites the remains of a failed write with zeros, so that recovery never mistakes them for a valid
+    /// entry or for a damaged one.
     fn erase_failed_write(&mut self) -> Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
         file_system::zero_tail(&*current.file, current.end, current.allocated)
@@ -186,8 +188,8 @@ impl Writer {
         });
         if !fits {
             // Sync this file before the next one is created. Append nothing more to this file, even if
-            // creating the next one fails. After such a failure, the next file may still exist after a power
-            // loss. Its first index must then follow the last entry of this file.
+            // creating the next one fails. A file that failed to be created may reappear after a power loss.
+            // If this file had received more entries meanwhile, the two files would overlap.
             self.sync()?;
             self.current.iter_mut().for_each(|current| current.allocated = current.end);
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);
@@ -317,7 +319,8 @@ fn create(
             Ok(ActiveSegment { first_index, file, end, synced: end, allocated, needs_sync_marker: false })
         }
         Err(error) => {
-            // Best effort: the next attempt removes the file, and recovery ignores it as incomplete.
+            // This removal is best effort. If it fails, the next attempt to create the file removes it first,
+            // and recovery ignores the file because it is incomplete.
             if let Err(error) = files.remove(&path) {
                 tracing::debug!(%error, ?path, "cannot remove an incomplete log file");
             }

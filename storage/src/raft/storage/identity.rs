@@ -1,8 +1,9 @@
 //! Identity of a group's folder: group, node and incarnation. The incarnation is a random number, drawn when
-//! the folder is created. If a node restarts with an empty folder under its old id, the incarnation differs.
-//! The group then rejects the node's votes, because the node may already have voted with the lost folder. A
-//! folder that replaces an old copy (an outdated folder of the same node) gets a slightly higher incarnation
-//! than that copy, so that all members know which of the two is newer.
+//! the folder is created. If a node restarts with an empty folder under its old id, the new folder has a
+//! different incarnation. The group then rejects the node's votes, because the node may have cast votes that
+//! were recorded only in the lost folder. A folder that replaces an old copy (an outdated folder of the same
+//! node) gets a slightly higher incarnation than that copy, so that all members know which of the two is
+//! newer.
 
 use std::path::Path;
 
@@ -22,12 +23,12 @@ pub(in crate::raft) struct ReplicaIdentity {
 wire_fields!(ReplicaIdentity { group, node, incarnation });
 
 const NAME: &str = "identity";
-/// Maximum increase of the incarnation when an old copy is replaced. The same old copy may be in use on two
-/// machines and be replaced on both. The actual increase is random, so that the two new folders get different
+/// Maximum increase of the incarnation when an old copy is replaced. The actual increase is random, because
+/// two machines may hold the same old copy and both replace it. The two new folders must then get different
 /// incarnations.
 const SUCCESSOR_STEP: u64 = 1 << 32;
-/// Largest difference between the incarnations of two folders if one has replaced the other: 65,536 times
-/// `SUCCESSOR_STEP`.
+/// A folder counts as the replacement of another one if its incarnation is higher by at most this amount. The
+/// amount allows for at least 65,536 successive replacements.
 const SUCCESSORS: u64 = SUCCESSOR_STEP << 16;
 
 impl ReplicaIdentity {
@@ -48,15 +49,16 @@ impl ReplicaIdentity {
     }
 }
 
-/// Returns whether the folder `incarnation` has replaced the folder `old`. Both arguments are incarnations of
-/// the same node's folders.
+/// Compares the incarnations of two folders of the same node. Returns whether the folder with `incarnation`
+/// has replaced the folder with `old`.
 pub(in crate::raft) fn has_replaced(old: u64, incarnation: u64) -> bool {
     // Incarnation 0 means that there is no folder.
     old != 0 && (1..=SUCCESSORS).contains(&incarnation.wrapping_sub(old))
 }
 
 /// Reads the folder's identity, or creates it in a new folder. Fails with `Invalid` if the folder belongs to
-/// another group or node; `Corrupt` if the file is damaged, or missing in a folder with data.
+/// another group or node. Fails with `Corrupt` if the identity file is damaged, or if it is missing although
+/// the folder has data.
 pub(in crate::raft) fn open(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIdentity> {
     let identity = match ReplicaIdentity::load(path)? {
         Some(identity) => identity,

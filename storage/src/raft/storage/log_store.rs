@@ -1,6 +1,6 @@
 //! Implements the Raft log on the write-ahead log. All waiting appends share one sync. Entries are readable
-//! as soon as they are appended. Votes are saved only after all earlier entries are durable. Indexes in the
-//! write-ahead log are one higher than openraft's indexes.
+//! as soon as they are appended. A vote is saved only after all entries that were appended before it are
+//! durable. Indexes in the write-ahead log are one higher than openraft's indexes.
 
 use std::io;
 use std::path::Path;
@@ -31,7 +31,7 @@ struct Shared {
     gate: Arc<Gate>,
 }
 
-/// The last durable log index. If an error has stopped all further writes, it is stored here too.
+/// The last durable log index, and the error that has stopped all further writes, if there was one.
 #[derive(Debug, Clone, Default)]
 struct Durable {
     index: u64,
@@ -65,8 +65,8 @@ impl LogStore {
             && let Ok(log) = open(Some(received))
             && goes_on(&log)
         {
-            // The process crashed after the log was reset to continue after the snapshot, and before the hard
-            // state recorded the reset.
+            // The log has already been reset so that it continues after the received snapshot, but the
+            // process crashed before the hard state recorded the reset.
             anchor.change(|held| held.forget(received))?;
             behind_received = Some(log);
         }
@@ -88,7 +88,7 @@ impl LogStore {
         })))
     }
 
-    /// Must be called before changing the group's folder. `Closed` once the folder is being closed.
+    /// Must be called before changing the group's folder. Fails with `Closed` once closing has begun.
     pub(in crate::raft) fn enter(&self) -> Result<GateGuard> {
         self.0.gate.enter()
     }
@@ -135,7 +135,7 @@ impl LogStore {
         changed.await.unwrap_or(Err(Error::Closed))
     }
 
-    /// Waits until the entry is durable here, and returns where its payload is.
+    /// Waits until the entry is durable here, and returns the position of its payload in the log's files.
     pub(in crate::raft) async fn position(&self, id: &LogId) -> Result<Position> {
         self.wait_durable(wal_index(id)).await?;
         self.0.log.position(wal_index(id))
@@ -178,7 +178,7 @@ impl LogStore {
             let in_memory = self.0.tail.lock().first().map_or(u64::MAX, |first| first.index);
             let last = end.min(index + limits::RAFT_REQUEST_ENTRIES).min(in_memory);
             let read = match self.0.log.read(index + 1..=last, step) {
-                // The entries were truncated or purged since the end of the log was determined.
+                // The entries were truncated or purged after `end` was computed above.
                 Err(Error::NotFound(_)) => break,
                 read => read?,
             };
@@ -237,7 +237,8 @@ impl LogStore {
         let last = records.last().map_or(0, |entry| entry.index);
         loop {
             let mut durable = self.0.durable.subscribe();
-            // The callback runs on the log's thread, which must not drop the last reference to the log.
+            // The callback runs on the log's thread, which must not drop the last reference to the log. So
+            // the callback captures only `durable`, not the whole store.
             let (told, callback) = (self.0.durable.clone(), callback.clone());
             let done = move |outcome: Result<Vec<Position>>| {
                 let Some(callback) = callback.lock().take() else { return };
@@ -257,7 +258,8 @@ impl LogStore {
         }
     }
 
-    /// Waits for a job of the write-ahead log, and records its failure.
+    /// Submits a job to the write-ahead log and waits for it. If the job fails, records the error in
+    /// `durable`.
     async fn finish(&self, job: impl FnOnce(oneshot::Sender<Result<()>>) -> Result<()>) -> Result<()> {
         let (done, outcome) = oneshot::channel();
         job(done)?;

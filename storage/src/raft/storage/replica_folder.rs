@@ -2,9 +2,9 @@
 //! and replaces an old copy.
 //!
 //! The generation is a counter that a node raises regularly, both in this folder and in a place outside its
-//! disk. If the folder's generation is lower than the one stored outside, the folder is an old copy. It then
-//! lacks entries and votes that the node has confirmed. An empty folder takes its place, and the group copies
-//! its state into the empty folder. Meanwhile the old copy stays next to the new folder:
+//! disk. If the folder's generation is lower than the one stored outside, the folder is an old copy. An old
+//! copy lacks entries and votes that the node has confirmed. It is replaced with an empty folder, which then
+//! receives the group's state from the other members. Meanwhile the old copy stays next to the new folder:
 //!
 //! | folder | content |
 //! | --- | --- |
@@ -30,8 +30,9 @@ const GENERATION: &str = "generation";
 pub struct ReplicaFolder(PathBuf);
 
 impl ReplicaFolder {
-    /// A special generation that counts as current until the next generation is written. It marks an empty
-    /// replica, or a replica that an operator has chosen to keep using.
+    /// A special generation value. A folder with this value counts as up to date until the next generation is
+    /// written to it. The value marks an empty replica, or a replica that an operator has chosen to keep
+    /// using.
     pub const CURRENT: u64 = u64::MAX;
 
     /// Returns the folder of this group.
@@ -102,7 +103,7 @@ impl ReplicaFolder {
     /// Puts the old copy back in place of the replica.
     pub fn restore_old_copy(&self) -> Result<()> {
         // Remove the unfinished replica first. Otherwise, after a crash between the two renames below,
-        // `resume` would put it in place instead of the old copy.
+        // `resume` would install the unfinished replica instead of the old copy.
         remove(&self.beside("unfinished"))?;
         let deleted = self.beside("deleted");
         remove(&deleted)?;
